@@ -153,6 +153,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
 /** The folders of `src/tools`, lowest first. A file may import from its own and from lower ones. */
 export const TOOL_FOLDERS: readonly string[] = [
   'decoding',
+  'pods',
   'wal',
   'files',
   'replay',

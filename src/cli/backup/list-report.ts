@@ -1,7 +1,9 @@
 import { humanizeBytes } from '../../base/go-format.js';
 import type { CatalogEntry } from '../../tools/backup/catalog.js';
-import { clockWarning, type Inventory } from '../../tools/backup/inventory.js';
+import { type Archive, archivesIn } from '../../tools/backup/included/archive-name.js';
+import { byBackup, clockWarning, type Inventory } from '../../tools/backup/inventory.js';
 import { keyText, type Manifest, problemOf } from '../../tools/backup/manifest.js';
+import { isoText } from '../../tools/backup/period.js';
 import type { Chain } from '../../tools/backup/segments/chain.js';
 import { changesOf } from '../../tools/backup/segments/stored-changes.js';
 import type { BackupStore } from '../../tools/backup/store.js';
@@ -40,7 +42,8 @@ export function storeWarnings(store: BackupStore, inventory: Inventory): string[
 /**
  * Returns an object for each backup: its manifest, and what the rest of the store says about it.
  */
-export function backupsJson({ entries, chains, timelines }: Inventory): object[] {
+export function backupsJson({ entries, chains, timelines, files }: Inventory): object[] {
+  const archives = byBackup(archivesIn(files));
   const byName = chainsByName(chains);
   const changes = historyChanges(chains);
   return entries.map(({ name, manifest }) => {
@@ -50,6 +53,13 @@ export function backupsJson({ entries, chains, timelines }: Inventory): object[]
       ...(manifest instanceof Error ? { name, problem: manifest.message } : manifest),
       timeline: chain && (chain.timeline ?? timelines[0]?.number),
       changes: restorableChanges(chain),
+      archives: archives.get(name)?.map(({ file, node, revision, millis, isComplete }) => ({
+        file,
+        node,
+        revision,
+        time: isoText(millis),
+        complete: isComplete,
+      })),
       history_change: change && { kind: change.kind, last_backup_before: change.before.name },
       restorable: chain?.restorable !== undefined,
     };
@@ -59,21 +69,23 @@ export function backupsJson({ entries, chains, timelines }: Inventory): object[]
 /**
  * Returns the table of backups. If the store has stored changes, the table gets a column for them,
  * and is followed by the table of what can be restored. If backups are encrypted, it gets a column
- * for their keys, and likewise for tags.
+ * for their keys, and likewise for tags and included files.
  */
 export function backupsText(
-  { entries, chains, timelines, spans, nowMillis }: Inventory,
+  { entries, chains, timelines, spans, files, nowMillis }: Inventory,
   layout: (heads: string[], rows: string[][]) => string,
 ): string {
   const byName = chainsByName(chains);
   const hasChanges = chains.some(({ stored }) => stored.length > 0);
   const hasKeys = chains.some(({ manifest }) => manifest.key_ids !== undefined);
   const hasTags = chains.some(({ manifest }) => manifest.tags !== undefined);
+  const archives = byBackup(archivesIn(files));
   const heads = [...COLUMNS];
   if (hasChanges) heads.push('CHANGES UNTIL');
   if (hasKeys) heads.push('KEY');
   if (hasTags) heads.push('TAGS');
   if (timelines.length > 1) heads.push('TIMELINE');
+  if (archives.size > 0) heads.push('FILES OF');
   const rows = entries.map((entry) => {
     const chain = byName.get(entry.name);
     const row = cells(entry, chain, nowMillis);
@@ -81,6 +93,7 @@ export function backupsText(
     if (hasKeys) row.push(entry.manifest instanceof Error ? '' : keyText(entry.manifest));
     if (hasTags) row.push(chain?.manifest.tags?.join() ?? '');
     if (timelines.length > 1) row.push(String(chain?.timeline ?? ''));
+    if (archives.size > 0) row.push(nodesText(archives.get(entry.name) ?? []));
     return row;
   });
   const table = layout(heads, rows);
@@ -107,6 +120,14 @@ function originText(timelines: readonly StoreTimeline[], timeline: StoreTimeline
   return `has no recorded branch point; "backup verify${timeline === timelines.at(-1) ? '' : ' --all'}" looks for it`;
 }
 
+function nodesText(archives: readonly Archive[]): string {
+  const last = new Map(archives.map(({ node, isComplete }) => [node, isComplete]));
+  return [...last]
+    .map(([node, isComplete]) => (isComplete ? node : `${node} (incomplete)`))
+    .sort()
+    .join();
+}
+
 function chainsByName(chains: readonly Chain[]): ReadonlyMap<string, Chain> {
   return new Map(chains.map((chain) => [chain.manifest.name, chain]));
 }
@@ -128,10 +149,11 @@ function cells({ name, manifest }: CatalogEntry, chain: Chain | undefined, now: 
 }
 
 function lastCheckText(manifest: Manifest, chain: Chain | undefined, now: number): string {
-  const { verifiedAt, drilledAt, changes_problem } = manifest.verification;
+  const { verifiedAt, drilledAt, changes_problem, drill_failure } = manifest.verification;
   const problem = problemOf(manifest) ?? changes_problem;
   if (problem !== undefined) return `damaged: ${problem}`;
   if (chain?.restorable === undefined) return 'archived';
+  if (drill_failure !== undefined) return `drill failed ${ageText(drill_failure.at, now)} ago`;
   const passed: string[] = [];
   if (drilledAt !== undefined) passed.push(`drilled ${ageText(drilledAt, now)} ago`);
   // A drill also verifies the backup, and records the same time for both. Show only the drill then.

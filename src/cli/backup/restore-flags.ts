@@ -32,6 +32,27 @@ const CLUSTER_FLAGS = {
     'kubernetes: raise the revisions above those that clients have seen, mark the old ones as compacted, and print what to restart',
     { values: ['kubernetes'] },
   ),
+  'with-files': boolFlag(
+    'also put the included files back in their places, with the manifests of static pods last; overwrites nothing',
+  ),
+  'files-to': valueFlag(
+    'string',
+    '',
+    'write the included files below this directory; without another target, restore only them',
+    { ifRepeated: 'refuse', mayBeEmpty: false },
+  ),
+  node: valueFlag(
+    'string',
+    '',
+    'take the included files of this node, as "backup list" names it (default: --name, or this host)',
+    { ifRepeated: 'refuse', mayBeEmpty: false },
+  ),
+  'to-snapshot': valueFlag(
+    'string',
+    '',
+    'write a new snapshot file for etcdutl, k3s, RKE2 or Talos instead of a data directory; - for standard output',
+    { ifRepeated: 'refuse', mayBeEmpty: false },
+  ),
 };
 
 /**
@@ -72,11 +93,15 @@ export const BACKUP_RESTORE_FLAGS = {
   },
   ...CLUSTER_FLAGS,
   ...PARTIAL_FLAGS,
-  from: valueFlag('string', '', 'the directory, bucket or file to restore'),
+  from: valueFlag(
+    'string',
+    '',
+    'the directory, bucket or file to restore (default: the store of --context)',
+  ),
   to: valueFlag(
     'string',
     '',
-    'a new data directory, or the endpoint or context:NAME of a running cluster that gets keys back',
+    'a new data directory, - for a snapshot on standard output, or the endpoint or context:NAME of a running cluster that gets keys back',
     { ifRepeated: 'refuse' },
   ),
   ...TAG_FLAG,
@@ -92,7 +117,8 @@ type Input = ParsedArguments<typeof BACKUP_RESTORE_FLAGS>;
  * The command can be spelled in several ways: the backups are named by an argument or by `--from`,
  * and the target by `--to`, `--into` or `--data-dir`. This brings all spellings into one form. The
  * result has the location of the backups and any backup's name as its arguments, the key as the
- * value of `--prefix`, and the value of `--to` in `--into` (for a cluster) or `--data-dir`.
+ * value of `--prefix`, and the value of `--to` in `--into` (for a cluster), `--to-snapshot` or
+ * `--data-dir`.
  * @throws CommandFailure
  */
 export function resolvedInput(input: Input): Input {
@@ -108,16 +134,43 @@ export function resolvedInput(input: Input): Input {
       hint: '"undelete KEY --exact --from BACKUPS" restores a single key',
     });
   }
-  requireAtMostOne(input.given, ['to', 'into'], ['to', 'data-dir']);
+  requireAtMostOne(
+    input.given,
+    ['to', 'into'],
+    ['to', 'data-dir', 'to-snapshot'],
+    ['with-files', 'files-to'],
+  );
   const { to } = input.flags;
   if (!namesCluster(to) && /^context:|:\/\/|:$/.test(to))
     throw badArguments(`--to ${to} is neither a cluster nor a local directory`);
   const named = {
     ...(input.switches.has('prefix') && { prefix: key }),
-    ...(to !== '' && (namesCluster(to) ? { into: to } : { 'data-dir': to })),
+    ...(to !== '' && { [targetFlagOf(to)]: to }),
   };
   const given = new Set([...input.given, ...Object.keys(named)]);
   return { ...input, flags: { ...input.flags, ...named }, given, positionals: [...rest, ...names] };
+}
+
+function targetFlagOf(to: string): keyof BackupRestoreFlags {
+  if (to === '-') return 'to-snapshot';
+  return namesCluster(to) ? 'into' : 'data-dir';
+}
+
+/** The flags that only mean something for a new data directory. */
+const DIRECTORY_FLAGS = [
+  ...['data-dir', 'wal-dir', 'name', 'format', 'disable-auth', 'all-members', 'if-missing'],
+  ...['initial-cluster', 'initial-cluster-token', 'initial-advertise-peer-urls'],
+];
+
+/** Says what the data is restored to. `nothing` is for `--files-to` alone. */
+export function dataTargetOf({
+  flags,
+  given,
+}: Input): 'cluster' | 'snapshot' | 'directories' | 'nothing' {
+  if (flags.into !== '') return 'cluster';
+  if (flags['to-snapshot'] !== '') return 'snapshot';
+  const namesDirectory = given.has('data-dir') || flags['all-members'];
+  return flags['files-to'] === '' || namesDirectory ? 'directories' : 'nothing';
 }
 
 /**
@@ -138,9 +191,11 @@ export function selectionToPutBack(
  * Checks that the flags can be used together.
  * @throws CommandFailure
  */
-export function checkRestoreFlags(flags: BackupRestoreFlags, given: ReadonlySet<string>): void {
+export function checkRestoreFlags(input: Input): void {
+  const { flags, given } = input;
   if (flags.into === '') refuseFlagsForCluster(given);
   else checkFlagsForCluster(flags, given);
+  checkFlagsForFiles(input);
   if (flags['if-missing'] && flags['disable-auth']) {
     throw badArguments('--if-missing excludes --disable-auth', {
       hint: 'an existing member would keep its passwords, and a later restore would open the cluster unnoticed; restore once, into a new directory',
@@ -155,6 +210,28 @@ export function checkRestoreFlags(flags: BackupRestoreFlags, given: ReadonlySet<
   if (flags['all-members'] && single !== undefined) {
     throw badArguments(`--all-members excludes --${single}`);
   }
+}
+
+/** Checks the flags that concern a snapshot file or included files, so that none is ignored. */
+function checkFlagsForFiles(input: Input): void {
+  const { flags, given } = input;
+  const target = dataTargetOf(input);
+  const unused = {
+    snapshot: DIRECTORY_FLAGS,
+    nothing: [...DIRECTORY_FLAGS.filter((name) => name !== 'name'), 'for', 'bump-revision'],
+    directories: [],
+    cluster: [],
+  }[target].find((name) => given.has(name));
+  if (unused !== undefined) {
+    const subject = target === 'snapshot' ? 'a snapshot file' : '--files-to without --data-dir';
+    throw badArguments(`--${unused} has no effect on ${subject}`);
+  }
+  requireAtMostOne(given, ['if-missing', 'with-files', 'files-to'], ['all-members', 'with-files']);
+  const readsFiles = ['with-files', 'files-to', 'kubeadm', 'static-pod'].some((name) =>
+    given.has(name),
+  );
+  if (flags.node !== '' && !readsFiles)
+    throw badArguments('--node needs --with-files, --files-to or --kubeadm');
 }
 
 /** For a restore into data directories: refuses the flags that need a running cluster. */

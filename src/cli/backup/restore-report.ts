@@ -1,4 +1,5 @@
 import { quoteGo } from '../../base/go-format.js';
+import { type NodeReport, nodeJson, nodeLines, podSteps } from './node-report.js';
 
 /** What `backup restore` has created. */
 export interface RestoreReport {
@@ -11,6 +12,9 @@ export interface RestoreReport {
   readonly isWholeCluster: boolean;
   /** The alarms that the restored cluster starts with. */
   readonly alarms: readonly string[];
+  /** The snapshot file that was written instead of data directories. */
+  readonly snapshot?: string | undefined;
+  readonly node?: NodeReport | undefined;
 }
 
 const START_STEPS = [
@@ -20,20 +24,29 @@ const START_STEPS = [
 
 /** Says what was restored, and what to do next. */
 export function reportText(report: RestoreReport): string {
-  const { revision, members, isWholeCluster, isForKubernetes } = report;
+  const { revision, members, isWholeCluster, isForKubernetes, snapshot, node } = report;
   const state = revision === undefined ? '' : ` revision ${revision}`;
   const lines = members.map(
     ({ name, directory }) => `Restored${state} for member ${plain(name)}: ${plain(directory)}`,
   );
-  if (!isWholeCluster && !isForKubernetes) return `${lines.join('\n')}\n`;
+  if (snapshot !== undefined) {
+    const place = snapshot === '-' ? 'standard output' : plain(snapshot);
+    lines.push(`Restored${state} as a snapshot: ${place}`);
+    if (report.bumpRevision > 0n) lines.push(bumpText(report));
+  }
+  if (node !== undefined) lines.push(...nodeLines(node));
+  if (node?.pod !== undefined)
+    return `${[...lines, bumpText(report), '', ...numbered(podSteps(node.pod))].join('\n')}\n`;
+  if (members.length === 0 || (!isWholeCluster && !isForKubernetes)) return `${lines.join('\n')}\n`;
   const steps = isForKubernetes ? kubernetesSteps(report) : clusterSteps();
   return `${[...lines, '', ...steps].join('\n')}\n`;
 }
 
 export function reportJson(report: RestoreReport): string {
-  const { revision, bumpRevision, members, alarms } = report;
+  const { revision, bumpRevision, members, alarms, snapshot, node } = report;
   const active = alarms.length === 0 ? {} : { alarms };
-  return `${JSON.stringify({ revision, bumpRevision: Number(bumpRevision), members, ...active })}\n`;
+  const more = { snapshot, ...(node && nodeJson(node)) };
+  return `${JSON.stringify({ revision, bumpRevision: Number(bumpRevision), members, ...active, ...more })}\n`;
 }
 
 function clusterSteps(): string[] {
@@ -49,10 +62,11 @@ function clusterSteps(): string[] {
  * server may run while etcd is restored, and components that cache the data are restarted
  * afterwards.
  */
-function kubernetesSteps({ isWholeCluster, bumpRevision }: RestoreReport): string[] {
+function kubernetesSteps(report: RestoreReport): string[] {
+  const { isWholeCluster, bumpRevision } = report;
   const others = `Restore the other members from the same backup, with --bump-revision=${bumpRevision} --mark-compacted.`;
   return [
-    `Revisions continue ${bumpRevision} higher, and the old ones are marked as compacted, so that all watches start again.`,
+    bumpText(report),
     '',
     ...numbered([
       'Stop kube-apiserver on all control plane nodes.',
@@ -65,6 +79,10 @@ function kubernetesSteps({ isWholeCluster, bumpRevision }: RestoreReport): strin
       'Restart kubelet on all nodes, and then operators and other controllers.',
     ]),
   ];
+}
+
+function bumpText({ bumpRevision }: RestoreReport): string {
+  return `Revisions continue ${bumpRevision} higher, and the old ones are marked as compacted, so that all watches start again.`;
 }
 
 function numbered(steps: readonly string[]): string[] {

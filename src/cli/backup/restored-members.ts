@@ -9,20 +9,16 @@ import type { BackupRestoreFlags } from './restore-flags.js';
  * after the restore.
  */
 export async function withKnownMembers(
-  { path, manifest, revision, hasOtherMembers }: RecoveredSnapshot,
+  snapshot: RecoveredSnapshot,
   flags: BackupRestoreFlags,
   given: ReadonlySet<string>,
 ): Promise<{ readonly flags: BackupRestoreFlags; readonly notices: readonly string[] }> {
   if (given.has('initial-cluster') || given.has('initial-advertise-peer-urls')) {
     return { flags, notices: [] };
   }
-  const outdated = hasOtherMembers
-    ? [
-        `Warning: the members are restored as of ${manifest?.startedAt}. They may have been different at revision ${revision}; to choose others, restore with --initial-cluster.`,
-      ]
-    : [];
+  const outdated = snapshot.hasOtherMembers ? [`Warning: ${outdatedMembersText(snapshot)}`] : [];
   if (flags['all-members']) return { flags, notices: outdated };
-  const known = await KnownMembers.of(path);
+  const known = await KnownMembers.of(snapshot.path);
   const own = given.has('name') ? known.settingsOf(flags.name) : undefined;
   if (own === undefined) {
     const { name, 'initial-advertise-peer-urls': peerUrls } = flags;
@@ -35,4 +31,8 @@ export async function withKnownMembers(
     flags: { ...flags, 'initial-advertise-peer-urls': peerUrls, 'initial-cluster': initialCluster },
     notices: others === undefined ? outdated : [...outdated, others],
   };
+}
+
+export function outdatedMembersText({ manifest, revision }: RecoveredSnapshot): string {
+  return `the members are restored as of ${manifest?.startedAt}. They may have been different at revision ${revision}; to choose others, restore with --initial-cluster.`;
 }

@@ -9,9 +9,14 @@ import type { Terminal } from '../frame/terminal/terminal.js';
  */
 
 export const STORE_FLAG = {
-  from: valueFlag('string', '', 'the directory or bucket, instead of the argument', {
-    ifRepeated: 'refuse',
-  }),
+  from: valueFlag(
+    'string',
+    '',
+    'the directory or bucket, instead of the argument (default: the store of --context)',
+    {
+      ifRepeated: 'refuse',
+    },
+  ),
 };
 
 export const TAG_FLAG = {

@@ -1,21 +1,15 @@
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import { LineCounter } from 'yaml';
-import { parseYaml, plainContent } from '../../base/bounded-yaml.js';
-import { toUtf8 } from '../../base/decode-text.js';
-import { errorMessage } from '../../base/errors.js';
 import type { PlainValue } from '../../base/plain-value.js';
 import { readPipe } from '../../base/platform/files/pipes.js';
+import { ToolError } from '../../base/tool-error.js';
+import { MAX_CONFIG_BYTES, parseConfig } from '../../tools/pods/config-text.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
 
-const MAX_CONFIG_BYTES = 1024 * 1024;
-
 /**
  * Reads a configuration file that a user names, such as an EncryptionConfiguration or a pod's
- * manifest: the first document of a YAML or JSON file, which may be a pipe. Every scalar is read as
- * a string, so that a key named 0001 keeps its spelling. Errors quote nothing from the file,
- * because it may hold secrets.
+ * manifest; see {@link parseConfig}. It may be a pipe.
  * @throws CommandFailure
  */
 export async function readConfigFile(path: string): Promise<PlainValue> {
@@ -24,14 +18,10 @@ export async function readConfigFile(path: string): Promise<PlainValue> {
     .catch((error: unknown) => {
       throw fileFailure('open', path, error);
     });
-  const invalid = (reason: string) => new CommandFailure(ExitCode.Error, `${path}: ${reason}`);
-  if (bytes.length > MAX_CONFIG_BYTES) throw invalid('a configuration has at most 1 MiB');
-  const lineCounter = new LineCounter();
-  const options = { lineCounter, schema: 'failsafe', merge: true };
-  const document = parseYaml(toUtf8(bytes).toString(), { ...options, logLevel: 'silent' });
   try {
-    return plainContent(document, lineCounter);
+    return parseConfig(path, bytes);
   } catch (error) {
-    throw invalid(errorMessage(error));
+    if (!(error instanceof ToolError)) throw error;
+    throw new CommandFailure(ExitCode.Error, error.message);
   }
 }

@@ -2,17 +2,19 @@ import { offerNativeCrc32c } from '../../base/crc32c.js';
 import { valueFlag } from '../../base/flags/declaration.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { contextOf, onlyStoreOf } from '../../cli/backup/backup-context.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
+import { INCLUDE_FLAGS } from '../../cli/backup/include-flags.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
-import { savedText } from '../../cli/backup/saved-text.js';
-import { QUIET_FLAG, warningsTo } from '../../cli/backup/store-arguments.js';
+import { filesText, savedText } from '../../cli/backup/saved-text.js';
+import { QUIET_FLAG } from '../../cli/backup/store-arguments.js';
 import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
-import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/sources/key-flags.js';
+import { ENCRYPTION_FLAGS } from '../../cli/sources/key-flags.js';
 
 import { compressionOf } from '../../tools/backup/compression/compression-kind.js';
 import { OutcomeRecorder } from '../../tools/backup/metrics/outcome-recorder.js';
@@ -23,7 +25,7 @@ const FLAGS = {
   to: valueFlag(
     'string',
     '',
-    'where to store the changes: a directory, s3://BUCKET/PREFIX, az://CONTAINER/PREFIX?account=NAME or gs://BUCKET/PREFIX',
+    'where to store the changes: a directory, s3://BUCKET/PREFIX, az://CONTAINER/PREFIX?account=NAME or gs://BUCKET/PREFIX (default: the store of --context)',
     { ifRepeated: 'refuse' },
   ),
   interval: valueFlag(
@@ -36,6 +38,7 @@ const FLAGS = {
     '15m',
     'exit with an error if no changes could be stored for this long (0 to keep trying)',
   ),
+  ...INCLUDE_FLAGS,
   ...COMPRESSION_FLAG,
   ...KEEP_FLAGS,
   ...QUIET_FLAG,
@@ -51,7 +54,7 @@ const FLAGS = {
 export default class BackupFollow extends ClientCommand<typeof FLAGS> {
   static override summary = 'Runs a continuous backup for point-in-time recovery';
   static override description =
-    'Watches the cluster and writes every change to incremental backups on top of the last full backup, until it is stopped. Use "backup restore --time" or "--rev" for point-in-time recovery. --keep-within sets the retention period.\n\nTakes a full backup daily, and also when none exists or it is lost, when users, roles or members change, when a compaction or a long pause has left a gap, and when the incremental backups outgrow the last full one.\n\nRetries when the cluster or the backup storage fails, and exits with an error after --give-up-after. On SIGTERM it flushes the changes it has received, for at most 25 seconds.';
+    'Watches the cluster and writes every change to incremental backups on top of the last full backup, until it is stopped. Use "backup restore --time" or "--rev" for point-in-time recovery. --keep-within sets the retention period.\n\nTakes a full backup daily, and also when none exists or it is lost, when users, roles or members change, when a compaction or a long pause has left a gap, and when the incremental backups outgrow the last full one. The files of --include and --include-control-plane are stored with each full backup, and again when one changes.\n\nRetries when the cluster or the backup storage fails, and exits with an error after --give-up-after. On SIGTERM it flushes the changes it has received, for at most 25 seconds.';
   static override knownAs = ['backup watch|stream|continuous [DIR] => --to DIR'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'backup follow --to <directory or bucket URL>';
@@ -64,8 +67,9 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, positionals } = input;
-    if (flags.to === '' || flags.to === '-' || positionals.length > 0) {
+    const context = await contextOf(this.parsedArguments, this.terminal);
+    const flags = { ...input.flags, to: input.flags.to || onlyStoreOf(context, '--to') };
+    if (flags.to === '' || flags.to === '-' || input.positionals.length > 0) {
       const message =
         'backup follow requires --to=DIRECTORY (or --to=s3://BUCKET/PREFIX) and takes no arguments';
       throw badArguments(message);
@@ -75,7 +79,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     this.requireFormat();
     const retention = await retentionOf(flags);
     offerNativeCrc32c(loadNativeCrc32c);
-    const { openStore } = await import('../../tools/backup/stores/open-store.js');
+    const { openDestination } = await import('../../cli/backup/backup-destination.js');
     const { followBackups, requireAllRevisions } = await import(
       '../../tools/backup/making/follow-backups.js'
     );
@@ -84,8 +88,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     const metrics = new OutcomeRecorder(flags['metrics-file'], (problem) => this.#log(problem));
     await this.withSession(async (session) => {
       try {
-        const keys = await encryptionKeysOf(flags, this.terminal);
-        const store = await openStore(flags.to, warningsTo(this.terminal));
+        const { store, keys, inclusion } = await openDestination(flags, context, this.terminal);
         const { client, chooseMember } = await followerClient(session, (warning) =>
           this.#log(`Warning: ${warning}`),
         );
@@ -96,6 +99,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
           store,
           clock: nodeClock,
           keys,
+          inclusion,
           compression: compressionOf(flags.compression),
           retention,
           metrics,
@@ -132,6 +136,8 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
       return;
     } else if (event.kind === 'backup') {
       this.terminal.out(savedText(store, event.manifest));
+    } else if (event.kind === 'files') {
+      this.terminal.out(filesText(event));
     } else if (event.kind === 'following') {
       this.terminal.out(`Storing all changes after revision ${event.revision}\n`);
     } else if (event.kind === 'pruned') {

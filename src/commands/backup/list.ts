@@ -1,4 +1,5 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { STORE_FLAG, storeArguments, warningsTo } from '../../cli/backup/store-arguments.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -39,10 +40,9 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
 
-  protected override async execute({
-    flags,
-    positionals,
-  }: ParsedArguments<typeof FLAGS>): Promise<void> {
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const context = await contextOf(this.parsedArguments, this.terminal);
+    const { flags, positionals } = withContext(input, context, this.terminal);
     const { location, names } = storeArguments('backup list', flags.from, positionals);
     if (names.length > 0) throw badArguments('backup list takes a store, not one of its backups');
     this.requireFormat();

@@ -6,6 +6,7 @@ import {
   valueFlag,
 } from '../../base/flags/declaration.js';
 import { shellWord } from '../../base/shell-word.js';
+import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import {
   QUIET_FLAG,
@@ -74,7 +75,8 @@ export default class BackupPrune extends OfflineCommand<typeof FLAGS> {
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, positionals } = input;
+    const context = await contextOf(this.parsedArguments, this.terminal);
+    const { flags, positionals } = withContext(input, context, this.terminal);
     const isJson = this.requireFormat() === 'json';
     const { location, retention, selection } = await whatToPrune(flags, positionals);
     const onWarning = warningsTo(this.terminal);

@@ -2,14 +2,18 @@ import type { LogLevel } from '../../base/logger.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { shellWord } from '../../base/shell-word.js';
+import { contextOf, staticPodsOf, withContext } from '../../cli/backup/backup-context.js';
 import {
   type BackupRestoreFlags,
   checkRestoreFlags,
+  dataTargetOf,
   BACKUP_RESTORE_FLAGS as FLAGS,
   resolvedInput,
 } from '../../cli/backup/restore-flags.js';
+import type { RestoreReport } from '../../cli/backup/restore-report.js';
 import { restoreWords } from '../../cli/backup/restore-words.js';
-import { chosenLocation, storeArguments } from '../../cli/backup/store-arguments.js';
+import { type SnapshotOutput, snapshotOutput } from '../../cli/backup/snapshot-output.js';
+import { chosenLocation, storeArguments, warningsTo } from '../../cli/backup/store-arguments.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { dataDirectoryOf, RestoreCommand } from '../../cli/frame/bases/restore-command.js';
@@ -27,6 +31,14 @@ import {
   withSource,
 } from '../../tools/sources/open/open-source.js';
 
+type Input = ParsedArguments<typeof FLAGS>;
+type RestoredData = Pick<RestoreReport, 'members' | 'alarms' | 'snapshot'>;
+/** Unpacks the chosen state, at `keptPrefix` if that is given, and runs `work` with it. */
+type WithBackup = (
+  keptPrefix: string | undefined,
+  work: (backup: RecoveredSnapshot, source: Source) => Promise<void>,
+) => Promise<void>;
+
 /**
  * `backup restore`, which only etcdkit has: creates data directories from a backup, or puts some of
  * its keys back into a running cluster.
@@ -34,7 +46,7 @@ import {
 export default class BackupRestore extends RestoreCommand {
   static override summary = 'Restores a backup to data directories or a running cluster';
   static override description =
-    'Restores the latest state in a directory or bucket to a new data directory: the last full backup plus the incremental backups after it. For point-in-time recovery, use --time, --rev and --timeline. To restore one specific backup, give --tag, a name from "backup list" or a file. If --name is a member in the backup, its peer URLs are kept. The data is verified against the manifests first, and each directory is created atomically.\n\nIf --to is a running cluster, restores the keys with a prefix into it instead, or the Kubernetes objects selected by --namespace, --kind and --name.';
+    'Restores the latest state in a directory or bucket to a new data directory: the last full backup plus the incremental backups after it. For point-in-time recovery, use --time, --rev and --timeline. To restore one specific backup, give --tag, a name from "backup list" or a file. If --name is a member in the backup, its peer URLs are kept. The data is verified against the manifests first, and each directory is created atomically.\n\nWith --kubeadm or --static-pod, takes the name, URLs and directory from the manifest of etcd, on this node or else in the backup, and implies --for kubernetes. --with-files also puts the included files back. Exits with 7 if the node then lacks a file or an at-rest key.\n\nIf --to is a running cluster, restores the keys with a prefix into it instead, or the Kubernetes objects selected by --namespace, --kind and --name.';
   static override knownAs = [
     'restore [latest] [-r|--repo=DIR] [-t|--target|--to=NEW_DIR=restored.etcd] => --from DIR --to NEW_DIR',
     'restore BACKUPS [-t|--target|--to=NEW_DIR=restored.etcd] => --from BACKUPS --to NEW_DIR',
@@ -45,6 +57,8 @@ export default class BackupRestore extends RestoreCommand {
   static override examples = [
     '<%= config.bin %> backup restore --from backups --to restored.etcd',
     '# Point-in-time recovery of all members of a Kubernetes cluster\n<%= config.bin %> backup restore --from backups --time 2026-01-31T12:00:00Z --all-members --for kubernetes --to restored',
+    '# A lost control-plane node\n<%= config.bin %> backup restore --from backups --identity key.txt --kubeadm --with-files',
+    '# For k3s, RKE2 or Talos\n<%= config.bin %> backup restore --from backups --for kubernetes --to-snapshot restored.db',
     '# Only some keys\n<%= config.bin %> backup restore /app/ --prefix --from backups --to 127.0.0.1:2379 --dry-run',
     '# A Kubernetes namespace\n<%= config.bin %> backup restore --from backups --to 127.0.0.1:2379 --namespace shop',
   ];
@@ -53,38 +67,115 @@ export default class BackupRestore extends RestoreCommand {
   static override writesToPath = true;
   static override flags = FLAGS;
 
-  protected override async execute(typed: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const input = resolvedInput(typed);
-    const { flags, positionals, given } = input;
-    const named = storeArguments('backup restore', '', positionals);
+  protected override async execute(typed: Input): Promise<void> {
+    const { terminal } = this;
+    const context = await contextOf(this.parsedArguments, terminal);
+    const input = resolvedInput(withContext(typed, context, terminal));
+    const { flags } = input;
+    const named = storeArguments('backup restore', '', input.positionals);
     this.checkFlags(flags);
-    checkRestoreFlags(flags, given);
+    checkRestoreFlags(input);
     const state = chosenState(flags);
-    // `resolvedInput` has copied `--to` into `flags.into` if it names a cluster, so an empty `into`
-    // means a restore into a directory. That accepts any format of `-w`, and prints plain text for
-    // all but JSON.
-    const format = flags.into === '' ? this.format : this.requireFormat();
-    if (flags['if-missing'] && (await this.#keepsMember(flags))) return;
-    const options = sourceOptions({ terminal: this.terminal, flags, format, state });
+    const isIntoCluster = dataTargetOf(input) === 'cluster';
+    // A restore into files accepts any format of `-w`, and prints plain text for all but JSON.
+    const format = isIntoCluster ? this.requireFormat() : this.format;
+    const options = sourceOptions({ terminal, flags, format, state });
+    const { backupFailure } = await import('../../cli/backup/backup-failure.js');
+    const withBackup: WithBackup = async (keptPrefix, work) => {
+      const location = await chosenLocation(named, flags.tag, terminal);
+      const words = restoreWords('etcdkit backup restore', this.argv, flags);
+      const request = { ...options, location, isBackup: true, keptPrefix, restoreWords: words };
+      await withSource(request, async (source) => {
+        if (source.backup === undefined) throw new Error('the backup was not unpacked');
+        await work(source.backup, source).catch((error: unknown) => {
+          throw backupFailure(error);
+        });
+      });
+    };
+    if (!isIntoCluster) {
+      // A context's static pods say how to connect. They choose the member only with its files.
+      const staticPods =
+        staticPodsOf(flags) ?? (flags['with-files'] ? staticPodsOf(context) : undefined);
+      return this.#restoreToFiles(input, staticPods, options, withBackup);
+    }
     // Read the file of `--encryption-provider-config` now, so that a mistake in it shows before the
     // backup is downloaded.
     await decodeOptions(flags);
-    const { backupFailure } = await import('../../cli/backup/backup-failure.js');
-    const location = await chosenLocation(named, flags.tag, this.terminal);
-    const isOneMember = flags.into === '' && !flags['all-members'];
-    const keptPrefix = isOneMember ? await this.keptPrefix(flags) : undefined;
-    const words = restoreWords('etcdkit backup restore', this.argv, flags);
-    const request = { ...options, location, isBackup: true, keptPrefix, restoreWords: words };
-    await withSource(request, async (source) => {
-      const { backup } = source;
-      if (backup === undefined) throw new Error('the backup was not unpacked');
-      try {
-        if (flags.into === '') await this.#restore(backup, input, source.isDisposable);
-        else await this.#putBack(backup, flags, source, options);
-      } catch (error) {
-        throw backupFailure(error);
-      }
-    });
+    await withBackup(undefined, (backup, source) => this.#putBack(backup, flags, source, options));
+  }
+
+  /** Writes data directories or a snapshot file, and then the included files. */
+  async #restoreToFiles(
+    given: Input,
+    staticPods: string | undefined,
+    options: SourceOptions,
+    withBackup: WithBackup,
+  ): Promise<void> {
+    const { NodeRestore } = await import('../../cli/backup/node-restore.js');
+    const target = dataTargetOf(given);
+    const typed =
+      staticPods && target !== 'nothing'
+        ? { ...given, flags: { ...given.flags, for: 'kubernetes' } }
+        : given;
+    const node = await NodeRestore.begin({ typed, staticPods, warn: warningsTo(this.terminal) });
+    const early = node.earlyInput?.flags;
+    if (early !== undefined && (await this.#keepsMember(early))) return;
+    const output =
+      target === 'snapshot'
+        ? await snapshotOutput(typed.flags['to-snapshot'], this.terminal)
+        : undefined;
+    const isOneMember = early !== undefined && target === 'directories' && !early['all-members'];
+
+    await withBackup(
+      isOneMember ? await this.keptPrefix(early) : undefined,
+      async (backup, source) => {
+        const { input, plan } = await node.plan(backup, await options.decryptionKeys?.());
+        if (await this.#keepsMember(input.flags)) return;
+        const flags = await bumped(backup, input.flags);
+        let data: RestoredData = { members: [], alarms: [] };
+        if (output !== undefined) data = await this.#writeSnapshot(backup, flags, output);
+        if (target === 'directories')
+          data = await this.#restore(backup, { ...input, flags }, source.isDisposable);
+        const report = {
+          ...data,
+          revision: backup.revision,
+          bumpRevision: flags['bump-revision'],
+          isForKubernetes: flags.for !== '',
+          isWholeCluster: flags['all-members'],
+          node: plan && (await node.finish(plan, backup, source.name, flags)),
+        };
+        await this.#report(report, output?.isStdout === true);
+      },
+    );
+  }
+
+  async #report(report: RestoreReport, isStdoutTaken: boolean): Promise<void> {
+    const { reportJson, reportText } = await import('../../cli/backup/restore-report.js');
+    const { requireWholeNode } = await import('../../cli/backup/node-report.js');
+    const text = isJson(this.format) ? reportJson(report) : reportText(report);
+    if (isStdoutTaken) this.terminal.error(text);
+    else await this.write(text);
+    if (report.node !== undefined) requireWholeNode(report.node);
+  }
+
+  async #writeSnapshot(
+    snapshot: RecoveredSnapshot,
+    flags: BackupRestoreFlags,
+    output: SnapshotOutput,
+  ): Promise<RestoredData> {
+    const { snapshotFileOf } = await import('../../tools/backup/restore/snapshot-file.js');
+    await this.prepareBackup(snapshot);
+    const settings = {
+      skipsHashCheck: flags['skip-hash-check'],
+      bumpRevision: flags['bump-revision'],
+    };
+    await output.write(await snapshotFileOf(snapshot.path, settings));
+    await this.tellMissingBump(snapshot.path, '--for kubernetes');
+    return {
+      members: [],
+      snapshot: flags['to-snapshot'],
+      alarms: await this.tellAlarms(snapshot.path),
+    };
   }
 
   /** The summary says what was restored, so the single steps are logged only with `--debug`. */
@@ -97,6 +188,7 @@ export default class BackupRestore extends RestoreCommand {
    * the user that nothing is restored.
    */
   async #keepsMember(flags: BackupRestoreFlags): Promise<boolean> {
+    if (!flags['if-missing']) return false;
     const { hasMember } = await import('../../tools/files/snapshot-restore/restore-target.js');
     const directory = dataDirectoryOf(flags);
     if (!(await hasMember(nodeFs, directory))) return false;
@@ -111,16 +203,12 @@ export default class BackupRestore extends RestoreCommand {
   /** Creates one data directory, or a data directory for each member. */
   async #restore(
     snapshot: RecoveredSnapshot,
-    { flags: given, given: names }: ParsedArguments<typeof FLAGS>,
+    { flags: given, given: names }: Input,
     isDisposable: boolean,
-  ): Promise<void> {
+  ): Promise<RestoredData> {
     await this.prepareBackup(snapshot);
     const { withKnownMembers } = await import('../../cli/backup/restored-members.js');
-    const { flags, notices } = await withKnownMembers(
-      snapshot,
-      await bumped(snapshot, given),
-      names,
-    );
+    const { flags, notices } = await withKnownMembers(snapshot, given, names);
     const { restoreCluster } = await import('../../tools/backup/restore/data-directories.js');
     const listed = names.has('initial-cluster') ? flags['initial-cluster'] : undefined;
     const restored = flags['all-members']
@@ -133,18 +221,12 @@ export default class BackupRestore extends RestoreCommand {
         )
       : [await this.restore(snapshot.path, flags, isDisposable)];
     if (flags['all-members']) this.tellDisabledAuth(flags);
-    const { reportJson, reportText } = await import('../../cli/backup/restore-report.js');
-    const report = {
-      revision: snapshot.revision,
-      bumpRevision: flags['bump-revision'],
-      isForKubernetes: flags.for !== '',
-      members: restored,
-      isWholeCluster: flags['all-members'],
-      alarms: await this.tellAlarms(restored[0]?.directory ?? snapshot.path),
-    };
+    const directory = restored[0]?.directory ?? snapshot.path;
+    const alarms = await this.tellAlarms(directory);
     for (const notice of notices) this.terminal.error(`${notice}\n`);
+    await this.tellMissingBump(directory, '--for kubernetes');
     if (!isDisposable) await this.tellLaterChanges(snapshot.path);
-    await this.write(isJson(this.format) ? reportJson(report) : reportText(report));
+    return { members: restored, alarms };
   }
 
   /** Writes some keys or Kubernetes objects of the backup into a running cluster. */

@@ -5,26 +5,30 @@ import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { formatGoMillis } from '../../base/go-format.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { contextOf, onlyStoreOf } from '../../cli/backup/backup-context.js';
+import type { Destination } from '../../cli/backup/backup-destination.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
+import { INCLUDE_FLAGS } from '../../cli/backup/include-flags.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
-import { savedText } from '../../cli/backup/saved-text.js';
-import { QUIET_FLAG, warningsTo } from '../../cli/backup/store-arguments.js';
+import { filesText, savedText } from '../../cli/backup/saved-text.js';
+import { QUIET_FLAG } from '../../cli/backup/store-arguments.js';
 import { badArguments, CommandFailure } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { momentOf, timeFlag } from '../../cli/frame/args/time-flags.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import type { Context } from '../../cli/frame/connection/contexts-file.js';
 import type { Session } from '../../cli/frame/connection/session.js';
 import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
 import { ProgressLine } from '../../cli/frame/terminal/progress-line.js';
-import { withProgress } from '../../cli/reading.js';
+import { progressDisplay, withProgress } from '../../cli/reading.js';
 import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/sources/key-flags.js';
 import {
   type Compression,
   compressionOf,
 } from '../../tools/backup/compression/compression-kind.js';
-import type { EncryptionKeys } from '../../tools/backup/encryption/encryption-keys.js';
-import type { BackupEvent } from '../../tools/backup/making/make-backup.js';
+import type { BackupEvent, BackupJob } from '../../tools/backup/making/make-backup.js';
 import type { Schedule } from '../../tools/backup/making/schedule.js';
 import { recordOutcome } from '../../tools/backup/metrics/outcome-recorder.js';
 import type { Retention } from '../../tools/backup/retention/policy.js';
@@ -35,9 +39,19 @@ const FLAGS = {
   to: valueFlag(
     'string',
     '',
-    'where to store the backup: a directory, s3://BUCKET/PREFIX, az://CONTAINER/PREFIX?account=NAME, gs://BUCKET/PREFIX, or - for standard output',
+    'where to store the backup: a directory, s3://BUCKET/PREFIX, az://CONTAINER/PREFIX?account=NAME, gs://BUCKET/PREFIX, or - for standard output (default: the store of --context)',
     { ifRepeated: 'refuse' },
   ),
+  from: valueFlag(
+    'string',
+    '',
+    'verify and store this snapshot file, or - for standard input, instead of contacting a cluster',
+    { ifRepeated: 'refuse', mayBeEmpty: false },
+  ),
+  'taken-at': timeFlag(
+    "when the snapshot of --from was taken, if not at Kubernetes' last heartbeat in it or at the time of the file",
+  ),
+  ...INCLUDE_FLAGS,
   ...COMPRESSION_FLAG,
   ...KEEP_FLAGS,
   schedule: valueFlag(
@@ -58,14 +72,18 @@ const FLAGS = {
 
 const STDOUT = '-';
 
+/** Where snapshots come from: a cluster, or a file. It is closed after each backup. */
+interface Origin {
+  open(): ReturnType<BackupJob['source']>;
+  close(): void | Promise<void>;
+}
+
 /** What each backup needs. */
-interface Plan {
+interface Plan extends Destination {
   /** The location of the store. */
   readonly to: string;
-  readonly session: Session;
-  readonly store: BackupStore;
+  readonly origin: Origin;
   readonly compression: Compression;
-  readonly keys: EncryptionKeys | undefined;
   readonly retention: Retention | undefined;
   readonly tags: readonly string[];
   /** Empty if no metrics file is written. */
@@ -76,7 +94,7 @@ interface Plan {
 export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override summary = 'Takes a full backup of a cluster, once or on a schedule';
   static override description =
-    'Takes a snapshot of a member, verifies it, and stores it compressed, with a manifest beside it. Given several endpoints, uses the first one that is up to date; if they serve different clusters, takes the one that most of them serve, and fails if there is a tie. A failure leaves nothing behind, and earlier backups stay as they are. With --schedule, runs until it is stopped, catches up on a missed backup, and retries a failed one. With --to=- the compressed snapshot goes to standard output, without a manifest.';
+    'Takes a snapshot of a member, verifies it, and stores it compressed, with a manifest beside it. Given several endpoints, uses the first one that is up to date; if they serve different clusters, takes the one that most of them serve, and fails if there is a tie. A failure leaves nothing behind, and earlier backups stay as they are. With --schedule, runs until it is stopped, catches up on a missed backup, and retries a failed one. With --to=- the compressed snapshot goes to standard output, without a manifest.\n\nA snapshot alone does not restore a Kubernetes control plane: --include-control-plane adds the certificates and keys of the node. If a file cannot be read, the snapshot is still stored, and the command fails.';
   static override knownAs = [
     'backup DIR => --to DIR',
     'backup add|make|save|take|start|now|init [DIR] => --to DIR',
@@ -89,7 +107,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override examples = [
     '<%= config.bin %> backup run --to backups --compression zstd --keep 1h:24,1d:14,1M:12',
     '# A backup that the retention policy does not remove\n<%= config.bin %> backup run --to backups --tag pre-upgrade',
-    '# Without a file on this machine\n<%= config.bin %> backup run --to - | ssh backup-host "cat > etcd.db.gz"',
+    '# All that a lost control-plane node needs\n<%= config.bin %> backup run --kubeadm --include-control-plane --recipients-file recipients.txt --to backups',
+    '# A snapshot that k3s, RKE2 or Talos has made\n<%= config.bin %> backup run --from snapshot.db --to backups',
   ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -99,8 +118,9 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   protected override readonly loggerName = undefined;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, positionals } = input;
-    if (flags.to === '' || positionals.length > 0) {
+    const context = await contextOf(this.parsedArguments, this.terminal);
+    const flags = { ...input.flags, to: input.flags.to || onlyStoreOf(context, '--to') };
+    if (flags.to === '' || input.positionals.length > 0) {
       const message =
         'backup run requires --to=DIRECTORY (or --to=s3://BUCKET/PREFIX, --to=-) and takes no arguments';
       throw badArguments(message);
@@ -116,20 +136,35 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
         '--tag, --keep, --schedule and --metrics-file need a directory or a bucket in --to';
       throw badArguments(message);
     }
+    checkFileFlags(flags);
     offerNativeCrc32c(loadNativeCrc32c);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
-    await this.withSession(async (session) => {
-      try {
-        if (flags.to === STDOUT) return await this.#writeOut(session, flags);
-        const plan = { ...(await this.#open(flags)), session, retention, tags };
-        await undoneBySignals((signal) =>
-          schedule === undefined
-            ? this.#runOnce(plan, signal)
-            : this.#runOnSchedule(plan, schedule, signal),
-        );
-      } catch (error) {
-        throw backupFailure(error);
-      }
+    const fail = (error: unknown): never => {
+      throw backupFailure(error);
+    };
+    const backUpFrom = async (origin: Origin): Promise<void> => {
+      const plan = { ...(await this.#open(flags, context)), origin, retention, tags };
+      await undoneBySignals((signal) =>
+        schedule === undefined
+          ? this.#runOnce(plan, signal)
+          : this.#runOnSchedule(plan, schedule, signal),
+      );
+    };
+    if (flags.from !== '') return backUpFrom(await this.#fileOrigin(flags)).catch(fail);
+    const { chooseSource } = await import('../../cli/backup/source-choice.js');
+    await this.withSession((session) => {
+      const origin = { open: () => chooseSource(session), close: () => session.close() };
+      return (flags.to === STDOUT ? this.#writeOut(session, flags) : backUpFrom(origin)).catch(
+        fail,
+      );
+    });
+  }
+
+  async #fileOrigin(flags: FlagValues<typeof FLAGS>): Promise<Origin> {
+    const { SnapshotInput } = await import('../../cli/backup/snapshot-input.js');
+    const onProgress = progressDisplay(this.terminal, this.format);
+    return new SnapshotInput(flags.from, momentOf(flags['taken-at'], '--taken-at')?.millis, {
+      onProgress,
     });
   }
 
@@ -139,14 +174,18 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
    */
   async #open(
     flags: FlagValues<typeof FLAGS>,
-  ): Promise<Omit<Plan, 'session' | 'retention' | 'tags'>> {
-    const { openStore } = await import('../../tools/backup/stores/open-store.js');
+    context: Context,
+  ): Promise<Omit<Plan, 'origin' | 'retention' | 'tags'>> {
+    const { openDestination } = await import('../../cli/backup/backup-destination.js');
     const { to, 'metrics-file': metricsFile } = flags;
     try {
-      const keys = await encryptionKeysOf(flags, this.terminal);
       const compression = compressionOf(flags.compression);
-      const store = await openStore(to, warningsTo(this.terminal));
-      return { to, store, compression, keys, metricsFile };
+      return {
+        ...(await openDestination(flags, context, this.terminal)),
+        to,
+        compression,
+        metricsFile,
+      };
     } catch (error) {
       await this.#recordFailure(metricsFile);
       throw error;
@@ -164,7 +203,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   }
 
   async #runOnce(plan: Plan, signal: AbortSignal): Promise<void> {
-    const [first, ...others] = await this.#backUp(plan, signal);
+    const [first, ...others] = await this.#backUp(plan, signal).finally(() => plan.origin.close());
     for (const error of others) this.terminal.error(`${errorMessage(error)}\n`);
     if (first !== undefined) throw first;
   }
@@ -187,7 +226,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
         // Close the connections after each backup, so that none stays open until the next one is
         // due.
         const failures = await this.#backUp(current, signal, due).finally(() =>
-          plan.session.close(),
+          plan.origin.close(),
         );
         for (const error of failures) {
           const reason = errorMessage(backupFailure(error));
@@ -211,16 +250,15 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   }
 
   /**
-   * Makes a backup. Returns the errors of the later steps, which write the metrics and remove old
-   * backups; the backup is complete in spite of them.
+   * Makes a backup. Returns the errors of the later steps, which store included files, write the
+   * metrics and remove old backups; the backup is complete in spite of them.
    */
   async #backUp(
-    { session, store, compression, keys, retention, tags, metricsFile }: Plan,
+    { origin, store, compression, keys, inclusion, retention, tags, metricsFile }: Plan,
     signal: AbortSignal,
     due?: number,
   ): Promise<readonly unknown[]> {
     const { makeBackup } = await import('../../tools/backup/making/make-backup.js');
-    const { chooseSource } = await import('../../cli/backup/source-choice.js');
     const isJson = this.requireFormat() === 'json';
     const progress = new ProgressLine(this.terminal, nodeClock, 'fetching snapshot');
     const { laterFailures } = await makeBackup({
@@ -232,7 +270,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       due,
       signal,
       environment: this.terminal.environment,
-      source: () => chooseSource(session),
+      inclusion,
+      source: () => origin.open(),
       onProgress: isJson ? undefined : (done, total) => progress.update(done, total),
       onEvent: (event) => {
         if (event.kind === 'saved') progress.end();
@@ -248,13 +287,9 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     if (event.kind === 'warning') {
       terminal.error(`Warning: ${event.warning}\n`);
     } else if (isJson) {
-      if (event.kind === 'saved') terminal.out(`${JSON.stringify(event.manifest)}\n`);
+      if ('manifest' in event) terminal.out(`${JSON.stringify(event.manifest)}\n`);
     } else if (!this.parsedArguments.flags.quiet) {
-      terminal.out(
-        event.kind === 'saved'
-          ? savedText(store, event.manifest)
-          : `Removed ${counted(event.count, 'old backup')}\n`,
-      );
+      terminal.out(eventText(event, store));
     }
   }
 
@@ -284,5 +319,31 @@ async function scheduleOf(text: string): Promise<Schedule | undefined> {
     return Schedule.parse(text);
   } catch (error) {
     throw badArguments(errorMessage(error), { cause: error });
+  }
+}
+
+/** @throws CommandFailure */
+function checkFileFlags(flags: FlagValues<typeof FLAGS>): void {
+  if (
+    flags.to === STDOUT &&
+    (flags.from || flags.include.length > 0 || flags['include-control-plane'])
+  )
+    throw badArguments(
+      '--from, --include and --include-control-plane need a directory or a bucket in --to',
+    );
+  if (flags.from !== '' && flags.schedule !== '') throw badArguments('--from excludes --schedule');
+  if (flags.from === '' && flags['taken-at'] !== '') throw badArguments('--taken-at needs --from');
+}
+
+function eventText(event: Exclude<BackupEvent, { kind: 'warning' }>, store: BackupStore): string {
+  switch (event.kind) {
+    case 'saved':
+      return savedText(store, event.manifest);
+    case 'present':
+      return `This snapshot is already stored at ${store.locate(event.manifest.file.name)}\n`;
+    case 'files':
+      return filesText(event);
+    case 'removed':
+      return `Removed ${counted(event.count, 'old backup')}\n`;
   }
 }

@@ -1,6 +1,8 @@
 import { counted } from '../../base/counted.js';
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { isFile } from '../../base/platform/files/path-kinds.js';
 import { ToolError } from '../../base/tool-error.js';
+import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import {
   chosenLocation,
@@ -9,14 +11,16 @@ import {
   storeArguments,
   TAG_FLAG,
 } from '../../cli/backup/store-arguments.js';
+import { PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import type { Context } from '../../cli/frame/connection/contexts-file.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
 import { isLatest, type RecoveryTarget } from '../../tools/backup/recovery-target.js';
-import type { BackupCheck } from '../../tools/backup/restore/check-backups.js';
+import type { BackupCheck, CheckOptions } from '../../tools/backup/restore/check-backups.js';
 import type { WindowDemand } from '../../tools/backup/spans.js';
 import { unpacking } from '../../tools/sources/open/open-source.js';
 
@@ -42,6 +46,7 @@ const FLAGS = {
   'accept-reset': boolFlag(
     'record that the cluster was emptied on purpose, which clears that alarm',
   ),
+  ...PROVIDER_CONFIG_FLAG,
   ...METRICS_FLAG,
   ...SOURCE_FLAGS,
 };
@@ -50,7 +55,7 @@ const FLAGS = {
 export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Verifies the integrity of backups, and tests restores';
   static override description =
-    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also runs a test restore: restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. The result is recorded in the manifest.\n\nVerifies the latest backup of a directory or bucket, the one that has the state of --rev or --time, the one with --tag or with a name from backup list, or a file: that of a backup, or any snapshot of etcd, which may be compressed with gzip, zip or zstd and encrypted with age. Incremental backups are verified and test-restored with their full backup. A test restore also fails if the newest changes are missing, or the cluster has come back empty.\n\nExits with 1 if something is damaged or --window or --max-age is not met, with 3 if a backup is encrypted and the key is missing or wrong, and with 6 if the backup storage refuses a file.';
+    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also runs a test restore: restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. For Kubernetes it decrypts values with each at-rest key, from the included EncryptionConfiguration or --encryption-provider-config. The result is recorded in the manifest.\n\nVerifies the latest backup of a directory or bucket, the one that has the state of --rev or --time, the one with --tag or with a name from backup list, or a file: that of a backup, or any snapshot of etcd, which may be compressed with gzip, zip or zstd and encrypted with age. Included files are verified too. Incremental backups are verified and test-restored with their full backup. A test restore also fails if the newest changes are missing, or the cluster has come back empty.\n\nExits with 1 if something is damaged or --window or --max-age is not met, with 3 if a backup is encrypted and the key is missing or wrong, and with 6 if the backup storage refuses a file.';
   static override knownAs = [
     'check -r|--repo=DIR => DIR',
     'backup test|drill [DIR] => DIR --drill',
@@ -68,7 +73,8 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, positionals } = input;
+    const context = await contextOf(this.parsedArguments, this.terminal);
+    const { flags, positionals } = withContext(input, context, this.terminal);
     const named = storeArguments('backup verify', flags.from, positionals);
     const format = this.requireFormat();
     const { state, demand } = await whatToCheck(flags);
@@ -78,9 +84,13 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     const { resetReport } = await import('../../cli/backup/reset-report.js');
     const { drillInProcess } = await import('../../cli/backup/drill-member.js');
     const options = sourceOptions({ terminal: this.terminal, flags, format, state });
+    const configs = await atRestConfigs(flags['encryption-provider-config'], context);
+    const limitations = new Set<string>();
     const checks = await unpacking(options, async (settings) =>
       checkBackups(path, {
         ...settings,
+        ...configs,
+        onLimitation: (note) => limitations.add(note),
         all: flags.all,
         reindexes: flags.reindex,
         acceptsReset: flags['accept-reset'],
@@ -110,6 +120,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
       if (check.part === 'window') await this.write(windowLines(check));
       else await this.write(`${backupLine(check, flags.drill)}\n`);
     }
+    if (!flags.quiet) for (const note of limitations) this.terminal.error(`Note: ${note}\n`);
     // The worst finding gives the exit code: 1 for damage, then 6 if the store has refused access
     // to a file, then 3 if an encrypted backup could not be read.
     if (alarm !== undefined) throw alarm;
@@ -133,6 +144,9 @@ async function whatToCheck(
   if (flags['metrics-file'] !== '' && !flags.drill && demand === undefined) {
     throw badArguments('--metrics-file needs --drill, --window or --max-age');
   }
+  if (flags['encryption-provider-config'] !== '' && !flags.drill) {
+    throw badArguments('--encryption-provider-config needs --drill');
+  }
   if (flags.tag !== '' && (flags.all || demand !== undefined)) {
     throw badArguments('--tag excludes --all, --window and --max-age');
   }
@@ -142,6 +156,21 @@ async function whatToCheck(
     throw badArguments('--window and --max-age exclude --rev and --time');
   }
   return { state, demand };
+}
+
+/** @throws CommandFailure if the file of the flag cannot be used */
+async function atRestConfigs(
+  path: string,
+  context: Context,
+): Promise<Pick<CheckOptions, 'atRestConfig' | 'fallbackConfig'>> {
+  const read = async (file: string) => {
+    const { readEncryptionConfig } = await import('../../cli/decoding/encryption-file.js');
+    return { path: file, keys: await readEncryptionConfig(file) };
+  };
+  if (path !== '') return { atRestConfig: await read(path) };
+  // The context's file may be on the nodes only.
+  const stored = String(context['encryption-provider-config'] ?? '');
+  return isFile(stored) ? { fallbackConfig: () => read(stored) } : {};
 }
 
 /**
@@ -162,17 +191,35 @@ const IS_SOUND = { sound: true, damaged: false, unreadable: null, refused: null 
 
 function jsonOf({ name, part, state, ...facts }: BackupCheck): string {
   const result = { isSound: IS_SOUND[state], ...facts };
-  return JSON.stringify(part === 'changes' ? { name, changes: result } : { name, ...result });
+  return JSON.stringify(part === 'snapshot' ? { name, ...result } : { name, [part]: result });
 }
 
+const PART_NAMES = {
+  snapshot: '',
+  changes: ', later changes',
+  files: ', files',
+  at_rest: ', at-rest keys',
+} as const;
+
 function textOf(check: BackupCheck, isDrilled: boolean): string {
-  const subject = check.part === 'changes' ? `${check.name}, later changes` : check.name;
-  if (check.state !== 'sound') {
-    return `${subject}: ${check.state === 'damaged' ? 'damaged' : 'not checked'}: ${check.problem}`;
+  const node = 'node' in check && check.node ? ` of ${check.node}` : '';
+  return `${check.name}${PART_NAMES[check.part]}${node}: ${resultText(check, isDrilled)}`;
+}
+
+function resultText(check: BackupCheck, isDrilled: boolean): string {
+  if (check.state === 'damaged')
+    return `${check.part === 'at_rest' ? 'failed' : 'damaged'}: ${check.problem}`;
+  if (check.state !== 'sound') return `not checked: ${check.problem}`;
+  switch (check.part) {
+    case 'snapshot': {
+      const used = isDrilled ? ', restored and used' : '';
+      return `sound${used} (revision ${check.revision}, ${counted(check.keys, 'key')})`;
+    }
+    case 'changes':
+      return `sound until ${check.until} (revision ${check.revision})`;
+    case 'files':
+      return `sound (${counted(check.count, 'file')} as of ${check.time})`;
+    case 'at_rest':
+      return `sound (values decrypted with ${check.keys.join(' and ')})`;
   }
-  if (check.part === 'changes') {
-    return `${subject}: sound until ${check.until} (revision ${check.revision})`;
-  }
-  const used = isDrilled ? ', restored and used' : '';
-  return `${subject}: sound${used} (revision ${check.revision}, ${counted(check.keys, 'key')})`;
 }

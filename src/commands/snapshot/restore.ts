@@ -25,6 +25,7 @@ export default class SnapshotRestore extends RestoreCommand {
 
   protected override async execute({
     flags,
+    given,
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
     if (this.invocation.program === 'etcdctl') {
@@ -35,6 +36,11 @@ export default class SnapshotRestore extends RestoreCommand {
       throw badArguments('snapshot restore requires exactly one argument');
     }
     this.checkFlags(flags);
+    if (given.has('kubeadm') || given.has('static-pod')) {
+      this.terminal.error(
+        'Warning: snapshot restore takes nothing from static pods; "etcdkit backup restore" does, and reads the same files.\n',
+      );
+    }
     const source = namedSource(name, {
       terminal: this.terminal,
       flags,
@@ -51,6 +57,7 @@ export default class SnapshotRestore extends RestoreCommand {
       // A disposable file is a temporary copy, such as an unpacked backup. The restore may have
       // moved it into the new directory, so the alarms are read from there.
       await this.tellAlarms(isDisposable ? directory : path);
+      await this.tellMissingBump(directory, '--bump-revision=1000000000 --mark-compacted');
       if (!isDisposable) await this.tellLaterChanges(path);
     });
   }

@@ -44,7 +44,7 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
     if (event.kind === 'saved') {
       const { file, revision } = event.manifest;
       report({ kind: 'made', place: store.locate(file.name), revision });
-    } else {
+    } else if (event.kind === 'warning' || event.kind === 'removed') {
       report(event);
     }
   };

@@ -1,9 +1,22 @@
 import { createHash } from 'node:crypto';
+import type { Fs } from '../../base/platform/files/fs.js';
 
 /*
  * Helpers for the streams of bytes in which backup files are read and written, and for working on
  * several chunks or files at once with a bounded amount of memory.
  */
+
+const FILE_CHUNK_BYTES = 1024 * 1024;
+
+export async function* fileChunks(fs: Fs, path: string): AsyncGenerator<Buffer> {
+  const file = await fs.open(path, { read: true });
+  try {
+    const size = await file.size();
+    for (let at = 0; at < size; at += FILE_CHUNK_BYTES) yield await file.read(at, FILE_CHUNK_BYTES);
+  } finally {
+    await file.close();
+  }
+}
 
 /** Reads all chunks and returns their SHA-256 in hexadecimal. */
 export async function sha256Of(chunks: AsyncIterable<Uint8Array>): Promise<string> {

@@ -151,7 +151,9 @@ export function clockWarning({ chains, nowMillis }: Inventory): string | undefin
   return `the backup ${ahead.manifest.name} has times in the future: the clock of this machine or of the one that made it was wrong`;
 }
 
-function byBackup<T extends { readonly backup: string }>(items: readonly T[]): Map<string, T[]> {
+export function byBackup<T extends { readonly backup: string }>(
+  items: readonly T[],
+): Map<string, T[]> {
   const groups = new Map<string, T[]>();
   for (const item of items) {
     const group = groups.get(item.backup);

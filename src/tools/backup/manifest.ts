@@ -33,6 +33,13 @@ export interface Verification {
   /** Why the last drill failed, although the content was sound; undefined if it passed. */
   readonly drillProblem?: string | undefined;
   readonly drillProblemAt?: string | undefined;
+  /**
+   * Set if the last drill that ended with this backup failed for any other reason, such as a stale
+   * at-rest key or a cluster that came back empty. By itself it does not make the backup damaged.
+   */
+  readonly drill_failure?:
+    | { readonly at: string; readonly reason: string; readonly is_reset?: true }
+    | undefined;
   /** How long the last drill took, including the checks that preceded it. */
   readonly drillMillis?: number | undefined;
   /** What the last check found wrong with the stored changes. */
@@ -144,7 +151,18 @@ export interface Manifest {
   readonly omits_v2_keys?: true | undefined;
   /** The values of `--tag`; never empty. See `tags.ts`. */
   readonly tags?: readonly string[] | undefined;
+  /** The archive of included files that was made with the backup, so that its loss shows. */
+  readonly included_files?: string | undefined;
+  /** Set if the backup was made from a snapshot file; see `making/snapshot-import.ts`. */
+  readonly imported?: ImportFacts | undefined;
   readonly verification: Verification;
+}
+
+/** A snapshot records neither its time nor its cluster id. This says how they were found. */
+export interface ImportFacts {
+  readonly dated_by: 'flag' | 'manifest' | 'leases' | 'file-time' | 'arrival';
+  /** Set while `clusterId` is computed from the members, and no running member has confirmed it. */
+  readonly is_id_derived?: true | undefined;
 }
 
 /** A manifest cannot be used. */
@@ -214,6 +232,16 @@ export function keyText({ key_ids, key_kind, file }: Manifest): string {
 /** Returns what is known to be wrong with a backup. */
 export function problemOf({ verification }: Manifest): string | undefined {
   return verification.problem ?? verification.drillProblem;
+}
+
+/** Returns when a backup was last drilled, and why that drill failed if it did. */
+export function lastDrillOf({
+  verification: { drilledAt, drillProblem, drillProblemAt, drill_failure },
+}: Manifest): { readonly at: string; readonly reason?: string | undefined } | undefined {
+  if (drill_failure !== undefined && drill_failure.at > (drillProblemAt ?? ''))
+    return drill_failure;
+  const at = drillProblemAt ?? drilledAt;
+  return at === undefined ? undefined : { at, reason: drillProblem };
 }
 
 /** Encodes a manifest as readable JSON that ends with a hash of itself. */

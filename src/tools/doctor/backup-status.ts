@@ -1,7 +1,7 @@
 import { counted } from '../../base/counted.js';
 import { errorMessage } from '../../base/errors.js';
 import { clockWarning, type Inventory } from '../backup/inventory.js';
-import { problemOf } from '../backup/manifest.js';
+import { lastDrillOf, problemOf } from '../backup/manifest.js';
 import { isoText, lengthText } from '../backup/period.js';
 import { inventoryWithin } from '../backup/stores/inventory-within.js';
 import { isBucket } from '../backup/stores/open-store.js';
@@ -78,14 +78,14 @@ function caveats(inventory: Inventory, clusterId: string | undefined): string[] 
 
 function drillText({ chains, nowMillis }: Inventory): string {
   const drills = chains.flatMap(({ manifest }) => {
-    const time = manifest.verification.drillProblemAt ?? manifest.verification.drilledAt;
-    return time === undefined ? [] : [{ manifest, millis: Date.parse(time) }];
+    const { at, reason } = lastDrillOf(manifest) ?? {};
+    return at === undefined ? [] : [{ manifest, reason, millis: Date.parse(at) }];
   });
   const last = drills.sort((a, b) => a.millis - b.millis).at(-1);
   if (last === undefined) return 'No drill is recorded for them; "backup verify --drill" runs one';
-  const { drillProblem, problem, changes_problem } = last.manifest.verification;
+  const { problem, changes_problem } = last.manifest.verification;
   const drill = `Their last recorded drill, at ${timeWithAge(last.millis, nowMillis)},`;
-  if (drillProblem !== undefined) return `${drill} failed: ${drillProblem}`;
+  if (last.reason !== undefined) return `${drill} failed: ${last.reason}`;
   const damage = problem ?? changes_problem;
   return damage === undefined
     ? `${drill} passed`

@@ -4,7 +4,7 @@
  */
 
 import { basename } from 'node:path';
-import { volumeAt } from '../kubernetes/volumes.js';
+import { volumeAt } from '../pods/volumes.js';
 import { commandLine } from './advice.js';
 import type { LogFacts } from './log-facts.js';
 import { ownPeerUrls, podAt } from './log-state.js';

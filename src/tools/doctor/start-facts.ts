@@ -7,7 +7,7 @@
 import type { Account } from '../../base/platform/files/account-rights.js';
 import type { HostAddresses } from '../../base/platform/network/host-addresses.js';
 import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';
-import type { Mount } from '../kubernetes/volumes.js';
+import type { Mount } from '../pods/volumes.js';
 
 /** A line in a file of settings. */
 export interface Place {

@@ -144,7 +144,7 @@ export async function verifyBackup(
         failure = new ToolError('failed', `${subject} is damaged: ${check.problem}`);
       } else if (check.state !== 'sound') {
         failure = new ToolError('invalid-input', `${subject} cannot be read: ${check.problem}`);
-      } else if (check.revision >= sound.revision) {
+      } else if ('revision' in check && check.revision >= sound.revision) {
         sound = { name: check.name, revision: check.revision };
       }
     }

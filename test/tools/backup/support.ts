@@ -45,6 +45,6 @@ export function expiredBackups(
   const chains = catalog.flatMap(({ manifest }) =>
     manifest instanceof Error ? [] : [chainOf(manifest, [])],
   );
-  const inventory = { entries: catalog, chains, orphans: [], nowMillis: Date.now() };
+  const inventory = { entries: catalog, chains, files: [], orphans: [], nowMillis: Date.now() };
   return judgeBackups(inventory, { rules }).filter(({ action }) => action === 'remove');
 }

@@ -10,8 +10,8 @@ import type { FileAccess, FileHandle, FilePlace } from './fs.js';
  * stream. A stream is a pipe, a device, or a descriptor of this process such as /dev/stdout.
  */
 
-/** Linux gives up after as many. */
-const MAX_LINKS = 40;
+/** Linux gives up after as many symbolic links in one path. */
+export const MAX_LINKS = 40;
 const STICKY = 0o1000;
 const PERMISSIONS = 0o777;
 const GROUP_PERMISSIONS = 0o070;
@@ -46,6 +46,12 @@ export async function isReadOnce(path: string): Promise<boolean> {
   // Whoever opens a path that cannot be examined reports the reason.
   const stats = await stat(path).catch(() => undefined);
   return stats === undefined ? path === '-' : isStreamKind(stats);
+}
+
+/** Returns when a file was last written, also one on standard input; undefined for a stream. */
+export async function modifiedMillisOf(path: string): Promise<number | undefined> {
+  const stats = await (path === '-' ? promisify(fs.fstat)(STDIN) : stat(path));
+  return stats.isFile() ? stats.mtimeMs : undefined;
 }
 
 /**
@@ -85,7 +91,8 @@ export async function setAccess(descriptor: number, wanted: FileAccess): Promise
   return own.uid === wanted.uid ? hasGroup || mode === wanted.mode : chown(wanted.uid);
 }
 
-async function isAllowed(change: Promise<void>): Promise<boolean> {
+/** Returns whether this user may make a change of owner or mode. */
+export async function isAllowed(change: Promise<void>): Promise<boolean> {
   try {
     await change;
     return true;
@@ -143,7 +150,7 @@ function isOursOrRoot(uid: number): boolean {
   return uid === 0 || uid === process.geteuid?.();
 }
 
-function unlessMissing(error: unknown): undefined {
+export function unlessMissing(error: unknown): undefined {
   if (!isErrno(error, 'ENOENT', 'ENOTDIR')) throw error;
 }
 

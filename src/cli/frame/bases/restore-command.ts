@@ -133,6 +133,21 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     );
   }
 
+  /**
+   * Warns if restored data is that of Kubernetes, and its revision was not bumped.
+   * @param path the restored snapshot or data directory
+   * @param flags what the user should add
+   */
+  protected async tellMissingBump(path: string, flags: string): Promise<void> {
+    const { endsWithBump, hasKubernetesData } = await import(
+      '../../../tools/backup/kubernetes-data.js'
+    );
+    if ((await endsWithBump(nodeFs, path)) || !(await hasKubernetesData(nodeFs, path))) return;
+    this.terminal.error(
+      `Warning: this is the data of Kubernetes, and its revision was not bumped, so controllers and kubelets may keep stale caches. For a live cluster, restore with ${flags}.\n`,
+    );
+  }
+
   /** Warns about the alarms in a restored snapshot or data directory, and returns them. */
   protected async tellAlarms(path: string): Promise<readonly string[]> {
     const { alarmWarnings, storedAlarms } = await import(

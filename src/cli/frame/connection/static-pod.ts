@@ -5,39 +5,23 @@
  * them. k3s and RKE2 keep the same settings in a configuration file of etcd.
  */
 
-import { existsSync, statSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { isDirectory, isFile } from '../../../base/platform/files/path-kinds.js';
 import type { DecryptionKeys } from '../../../tools/decoding/encrypted-value.js';
 import {
-  connectionOf,
-  type PodConnection,
-  settingsOf,
-} from '../../../tools/kubernetes/static-pod.js';
+  encryptionFileIn,
+  KUBEADM_MANIFESTS,
+  manifestsIn,
+  type NodeFiles,
+} from '../../../tools/pods/node-layout.js';
+import { connectionOf, type PodConnection, settingsOf } from '../../../tools/pods/static-pod.js';
 import { readConfigFile } from '../../decoding/config-file.js';
 import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
 import { EMPTY_HINT } from '../args/empty-values.js';
 import type { Terminal } from '../terminal/terminal.js';
 import type { EnvironmentTarget } from './environment.js';
 
-const KUBEADM_MANIFESTS = '/etc/kubernetes/manifests';
-/** The name of the API server's manifest with kubeadm and RKE2, and its name with OpenShift. */
-const API_SERVERS = ['kube-apiserver.yaml', 'kube-apiserver-pod.yaml'];
-/**
- * The path of etcd's configuration file with k3s and RKE2, relative to each directory that the user
- * may name: `/var/lib/rancher/k3s`, its subdirectory `server`, and so on.
- */
-const RANCHER_CONFIGS = ['server/db/etcd/config', 'db/etcd/config', 'etcd/config', 'config'];
-/**
- * The file with the encryption keys of k3s and RKE2, relative to the directory of etcd's
- * configuration file.
- */
-const RANCHER_KEYS = '../../cred/encryption-config.json';
-/**
- * The files to look for in a directory, in order of preference. A node whose etcd runs on other
- * machines has no manifest of etcd, but its API server's manifest also names etcd's endpoints and
- * certificates.
- */
-const MANIFESTS = ['etcd.yaml', 'etcd-pod.yaml', ...API_SERVERS, ...RANCHER_CONFIGS];
 /**
  * The name, without `.crt` or `.key`, of the client certificate that kubeadm puts beside etcd's
  * server certificate.
@@ -76,7 +60,7 @@ export async function keysOfCluster(
   terminal: Terminal,
 ): Promise<DecryptionKeys | undefined> {
   try {
-    const file = stored || (await encryptionFileAt(path));
+    const file = stored || (await encryptionFileIn(THIS_NODE, path || KUBEADM_MANIFESTS));
     if (file === undefined) return undefined;
     const { readEncryptionConfig } = await import('../../decoding/encryption-file.js');
     const keys = await readEncryptionConfig(file);
@@ -86,23 +70,6 @@ export async function keysOfCluster(
     terminal.error(`Warning: the API server's encryption keys are not used: ${error.message}\n`);
     return undefined;
   }
-}
-
-/** Returns the path of the API server's EncryptionConfiguration, if the node has one. */
-async function encryptionFileAt(path: string): Promise<string | undefined> {
-  const [first = path] = manifestsAt(path || KUBEADM_MANIFESTS);
-  const beside = (name: string): string => join(dirname(first), name);
-  if (basename(first) === 'config' && isFile(beside(RANCHER_KEYS))) return beside(RANCHER_KEYS);
-  const own = basename(first).startsWith('etcd') ? [] : [first];
-  // Only regular files are read. `--static-pod` may name a pipe, which can be read only once, and
-  // `applyStaticPod` has already read it to find the endpoints.
-  for (const manifest of [...own, ...API_SERVERS.map(beside)].filter(isFile)) {
-    for (const { file } of await settingsOf(await read(manifest), read)) {
-      const found = file('encryption-provider-config');
-      if (found !== '') return found;
-    }
-  }
-  return undefined;
 }
 
 /**
@@ -134,21 +101,12 @@ function read(file: string): ReturnType<typeof readConfigFile> {
   });
 }
 
-/**
- * Returns the manifests in a directory, or the path itself if it is not a directory. For a
- * directory without any, this returns the path of the missing `etcd.yaml`, so that the error names
- * a file.
- */
-export function manifestsAt(path: string = KUBEADM_MANIFESTS): string[] {
-  const isDirectory =
-    path === KUBEADM_MANIFESTS || (existsSync(path) && statSync(path).isDirectory());
-  if (!isDirectory) return [path];
-  const files = MANIFESTS.map((name) => join(path, name));
-  return files.some(isFile) ? files.filter(isFile) : files.slice(0, 1);
-}
+/** The files of this machine. */
+export const THIS_NODE: NodeFiles = { isFile, isDirectory, read };
 
-function isFile(path: string): boolean {
-  return existsSync(path) && statSync(path).isFile();
+/** See {@link manifestsIn}. */
+export function manifestsAt(path: string = KUBEADM_MANIFESTS): string[] {
+  return manifestsIn(THIS_NODE, path);
 }
 
 /**

@@ -142,7 +142,7 @@ function recipientIds(recipients: readonly string[]): string[] {
  * start of what `ssh-keygen -l` prints for an SSH key, or `sha256sum` for the line of an age
  * recipient.
  */
-function recipientId(recipient: string): string {
+export function recipientId(recipient: string): string {
   const hash = createHash('sha256');
   if (!isSshRecipient(recipient)) {
     return `age:${hash.update(`${recipient}\n`).digest('hex').slice(0, ID_CHARACTERS)}`;

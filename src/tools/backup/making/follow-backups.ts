@@ -30,9 +30,15 @@ const STOP_MILLIS = 25_000;
 export interface FollowJob
   extends Omit<
       FollowerOptions,
-      'backUp' | 'windowMillis' | 'onOutcome' | 'onRestorable' | 'onAdopted' | 'onResumed'
+      | 'backUp'
+      | 'storeFiles'
+      | 'windowMillis'
+      | 'onOutcome'
+      | 'onRestorable'
+      | 'onAdopted'
+      | 'onResumed'
     >,
-    Pick<BackupJob, 'compression' | 'retention' | 'environment'> {
+    Pick<BackupJob, 'compression' | 'retention' | 'environment' | 'inclusion'> {
   /** Connects to a member for one full backup. */
   readonly connect: () => Pick<BackupJob, 'source'> & { close(): void };
   readonly metrics: OutcomeRecorder;
@@ -41,13 +47,14 @@ export interface FollowJob
 /**
  * Stores all changes of a cluster until the signal is aborted, with full backups, retention and
  * metrics. Returns at most {@link STOP_MILLIS} after the signal, even if requests are still open.
- * @throws the errors of {@link Follower.run}
+ * @throws the errors of {@link Follower.run}; ToolError if included files are not stored in the end
  */
 export async function followBackups(job: FollowJob): Promise<void> {
   const { store, keys, retention, metrics, clock } = job;
   const warn = warnerWithoutRepeats(job);
   const onEvent = (event: BackupEvent): void => {
     if (event.kind === 'warning') warn(event.warning);
+    if (event.kind === 'files') job.onEvent(event);
   };
   const report = (error: unknown): void => {
     if (!job.signal.aborted) job.onEvent({ kind: 'problem', problem: errorMessage(error) });
@@ -75,9 +82,18 @@ export async function followBackups(job: FollowJob): Promise<void> {
   };
   /** The last backup whose outcome is in the metrics. */
   let recorded: string | undefined;
+  /** Set while included files are not stored. The changes are stored all the same. */
+  let filesFailure: ToolError | undefined;
   const follower = new Follower({
     ...job,
     windowMillis: retention?.withinMillis,
+    async storeFiles(name, revision) {
+      if (job.inclusion === undefined) return;
+      const { archive, count, failure } = await job.inclusion.store(store, { name, revision });
+      if (archive !== undefined) onEvent({ kind: 'files', archive, count });
+      if (failure !== undefined && failure.message !== filesFailure?.message) report(failure);
+      filesFailure = failure;
+    },
     async backUp(signal, leftBackup) {
       const { source, close } = job.connect();
       const { manifest, laterFailures } = await makeBackup({
@@ -106,7 +122,8 @@ export async function followBackups(job: FollowJob): Promise<void> {
       recorded = manifest.name;
     },
     onRestorable: (period) => metrics.setRestorable(period),
-    onOutcome(isSuccess) {
+    onOutcome(isUpToDate) {
+      const isSuccess = isUpToDate && filesFailure === undefined;
       const times = { endedAt: clock.wallMillis(), durationMillis: undefined };
       metrics.record('follow', { ...times, isSuccess, bytes: undefined });
     },
@@ -124,7 +141,11 @@ export async function followBackups(job: FollowJob): Promise<void> {
     throw error;
   });
   const lost = follower.unstoredText;
-  if (hasEnded) return warn(lost && `${lost}, because the last of them has not arrived whole`);
+  if (hasEnded) {
+    warn(lost && `${lost}, because the last of them has not arrived whole`);
+    if (filesFailure !== undefined) throw filesFailure;
+    return;
+  }
   const late = `${STOP_MILLIS / 1000} s after the signal`;
   if (lost !== undefined)
     throw new StoreError(`${lost}: the store has not taken them ${late}`, undefined);

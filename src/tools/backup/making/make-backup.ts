@@ -7,6 +7,8 @@ import { readCatalog } from '../catalog.js';
 import type { Compression } from '../compression/compression-kind.js';
 import type { EncryptionKeys } from '../encryption/encryption-keys.js';
 import { machineSecret, machineSecretPath } from '../encryption/machine-secret.js';
+import type { Archive } from '../included/archive-name.js';
+import type { IncludedFiles, Inclusion } from '../included/inclusion.js';
 import { readInventory } from '../inventory.js';
 import { keyText, type Manifest } from '../manifest.js';
 import { backupOutcome, type Outcome } from '../metrics/backup-metrics.js';
@@ -24,6 +26,7 @@ import { historyChanges, timelinesOf } from '../timelines.js';
 import { v2Warning } from '../v2-keys.js';
 import { type RunBackupOptions, runBackup } from './run-backup.js';
 import { backupSince } from './schedule.js';
+import { type CheckedSnapshot, planImport } from './snapshot-import.js';
 
 /*
  * The whole job of one full backup: it reads the store, has `run-backup.ts` store the snapshot and
@@ -40,6 +43,9 @@ const COMPARED_BACKUPS = 32;
 export type BackupEvent =
   | { readonly kind: 'warning'; readonly warning: string }
   | { readonly kind: 'saved'; readonly manifest: Manifest }
+  /** The store already has the snapshot file. */
+  | { readonly kind: 'present'; readonly manifest: Manifest }
+  | { readonly kind: 'files'; readonly archive: Archive; readonly count: number }
   | { readonly kind: 'removed'; readonly count: number };
 
 export interface BackupJob {
@@ -58,8 +64,10 @@ export interface BackupJob {
    * The environment variables, which say where this machine's secret is kept (`machine-secret.ts`).
    */
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Chooses the member to back up. */
-  readonly source: () => Promise<SnapshotSource>;
+  /** Chooses the member to back up, or returns a snapshot file. */
+  readonly source: () => Promise<SnapshotSource | CheckedSnapshot>;
+  /** The files of this node that go with the backup. */
+  readonly inclusion?: Inclusion | undefined;
   /**
    * When a scheduled backup was due, in milliseconds since the Unix epoch. No backup is made if the
    * cluster has one since then.
@@ -75,7 +83,10 @@ export interface BackupJob {
 export interface BackupResult {
   /** The new backup or, if a scheduled backup had already been made, that one. */
   readonly manifest: Manifest;
-  /** Why the metrics were not written or old backups not removed. The backup is complete anyway. */
+  /**
+   * Why files were not included, the metrics not written or old backups not removed. The snapshot is
+   * stored anyway.
+   */
   readonly laterFailures: readonly unknown[];
 }
 
@@ -87,22 +98,27 @@ export interface BackupResult {
 export async function makeBackup(job: BackupJob): Promise<BackupResult> {
   const { store, signal, onEvent } = job;
   const record = async (outcome: Outcome | undefined): Promise<void> => job.record(outcome);
-  const { manifest, earlier } = await backUpIfDue(job).catch(async (error: unknown) => {
-    if (signal.aborted) throw error;
-    await record(undefined).catch((refusal: unknown) => {
-      onEvent({
-        kind: 'warning',
-        warning: `the metrics are not written: ${errorMessage(refusal)}`,
+  const { manifest, earlier, newer, files } = await backUpIfDue(job).catch(
+    async (error: unknown) => {
+      if (signal.aborted) throw error;
+      await record(undefined).catch((refusal: unknown) => {
+        onEvent({
+          kind: 'warning',
+          warning: `the metrics are not written: ${errorMessage(refusal)}`,
+        });
       });
-    });
-    throw error;
-  });
-  const laterFailures: unknown[] = [];
+      throw error;
+    },
+  );
+  const laterFailures: unknown[] = files?.failure ? [files.failure] : [];
   const remember = (error: unknown): void => void laterFailures.push(error);
-  const isReset = earlier && endsWithReset([...earlier, chainOf(manifest, [])]);
-  await record({ ...backupOutcome(manifest), isReset }).catch(remember);
+  // The metrics describe the latest backup, which an old file does not change.
+  const isReset = newer ? undefined : earlier && endsWithReset([...earlier, chainOf(manifest, [])]);
+  const isSuccess = files?.failure === undefined;
+  await record({ ...backupOutcome(newer ?? manifest), isSuccess, isReset }).catch(remember);
+  if (earlier !== undefined) onEvent({ kind: 'saved', manifest });
+  if (files?.archive) onEvent({ kind: 'files', archive: files.archive, count: files.count });
   if (earlier === undefined) return { manifest, laterFailures };
-  onEvent({ kind: 'saved', manifest });
   const warnings = [
     historyWarning(store, earlier, manifest),
     newKeyWarning(earlier, manifest),
@@ -182,14 +198,18 @@ function newKeyWarning(earlier: readonly Chain[], latest: Manifest): string | un
   return `this backup needs the key ${keyText(latest)}, but the one before needs ${known.at(-1)}; keep both`;
 }
 
-/**
- * Makes a backup, and returns its manifest together with the `earlier` backups of the store. If a
- * scheduled backup has already been made, returns only the manifest of that one.
- */
-async function backUpIfDue(
-  job: BackupJob,
-): Promise<{ manifest: Manifest; earlier?: readonly Chain[] }> {
-  const { store, keys, environment, due, signal, onProgress, onEvent } = job;
+interface MadeBackup {
+  readonly manifest: Manifest;
+  /** The backups before it. Undefined if it is not new. */
+  readonly earlier?: readonly Chain[];
+  /** The store's latest backup, if this one is from an older file. */
+  readonly newer?: Manifest | undefined;
+  readonly files: IncludedFiles | undefined;
+}
+
+/** Makes a backup, unless the store already has the scheduled one, or the snapshot file. */
+async function backUpIfDue(job: BackupJob): Promise<MadeBackup> {
+  const { store, keys, environment, due, inclusion, onEvent } = job;
   // The order matters here: the store is listed first, and then the member is chosen and proves to
   // be up to date. The member must therefore have every revision that the listing shows, or else
   // the cluster has lost data. In the other order, a backup follower could store newer revisions in
@@ -203,6 +223,8 @@ async function backUpIfDue(
     const warning = `the backup is not compared with the earlier ones: ${errorMessage(listed.reason)}`;
     onEvent({ kind: 'warning', warning });
   }
+  const secret = keys && (await machineSecret(nodeFs, nodeRandom, machineSecretPath(environment)));
+  if ('path' in source) return importSnapshot(job, source, secret);
   if (due !== undefined) {
     const made = await backupSince(
       store,
@@ -210,9 +232,43 @@ async function backUpIfDue(
       due,
       nodeClock.wallMillis(),
     );
-    if (made !== undefined) return { manifest: made };
+    // Another node may have made it, without the files of this one.
+    if (made !== undefined) return { manifest: made, files: await inclusion?.store(store, made) };
   }
   if (source.warning !== undefined) onEvent({ kind: 'warning', warning: source.warning });
+  const made = await storeBackup(job, { source, secret, earlier: chains });
+  if (!chains.some(({ manifest }) => manifest.imported?.is_id_derived)) return made;
+  // The backup may have corrected the cluster ids of imported files.
+  const current = await latestChains(store);
+  return {
+    ...made,
+    earlier: current.filter(({ manifest }) => manifest.name !== made.manifest.name),
+  };
+}
+
+async function importSnapshot(
+  job: BackupJob,
+  file: CheckedSnapshot,
+  secret: Uint8Array | undefined,
+): Promise<MadeBackup> {
+  const imported = await planImport(file, { ...job, secret });
+  const { existing, source, earlier, newer } = imported;
+  if (existing === undefined)
+    return { ...(await storeBackup(job, { source, secret, earlier, imported })), newer };
+  job.onEvent({ kind: 'present', manifest: existing });
+  return { manifest: existing, newer, files: await job.inclusion?.store(job.store, existing) };
+}
+
+async function storeBackup(
+  job: BackupJob,
+  origin: Pick<RunBackupOptions, 'source' | 'secret' | 'imported'> & { earlier: readonly Chain[] },
+): Promise<MadeBackup> {
+  const { store, keys, inclusion, signal, onProgress, onEvent } = job;
+  let files: IncludedFiles | undefined;
+  const storeFiles = async (name: string, revision: number): Promise<string | undefined> => {
+    files = await inclusion?.store(store, { name, revision });
+    return files?.archive?.file;
+  };
   const temporaryPath = await snapshotPath(store, keys !== undefined);
   // On abort, remove the temporary file at once, because a server may terminate this thread before
   // it has finished checking a large snapshot. The file may be open, or already be gone.
@@ -223,20 +279,19 @@ async function backUpIfDue(
     const manifest = await runBackup({
       fs: nodeFs,
       clock: nodeClock,
-      source,
+      ...origin,
       leftBackup: job.leftBackup,
-      earlier: chains,
       store,
       compression: job.compression,
       tags: job.tags,
       keys,
-      secret: keys && (await machineSecret(nodeFs, nodeRandom, machineSecretPath(environment))),
+      storeFiles,
       temporaryPath,
       onProgress,
       onWarning: (warning) => onEvent({ kind: 'warning', warning }),
       signal,
     });
-    return { manifest, earlier: chains };
+    return { manifest, earlier: origin.earlier, files };
   } finally {
     signal.removeEventListener('abort', remove);
     keepAtExit?.();

@@ -13,6 +13,8 @@ import type { Chain } from '../segments/chain.js';
 import type { BackupStore } from '../store.js';
 import { membersDigest, storedMembers } from '../stored-members.js';
 import { placedManifest } from '../timelines/continuity.js';
+import { withConfirmedIds } from './imported-cluster.js';
+import type { ImportPlan } from './snapshot-import.js';
 import { type StoreSnapshotOptions, storeSnapshot } from './store-snapshot.js';
 
 /*
@@ -31,6 +33,12 @@ export interface RunBackupOptions extends StoreSnapshotOptions {
    * checked to be up to date, so that a snapshot with a lower revision proves a loss of data.
    */
   readonly earlier?: readonly Chain[] | undefined;
+  /** Set if the snapshot comes from a file, and not from a running member. */
+  readonly imported?: Pick<ImportPlan, 'millis' | 'place'> | undefined;
+  /** Stores the included files, and returns the name of their archive if there is one. */
+  readonly storeFiles?:
+    | ((name: string, revision: number) => Promise<string | undefined>)
+    | undefined;
   /** Where the uncompressed, unencrypted snapshot is kept until the backup is complete. */
   readonly temporaryPath: string;
   /** Called with the text of {@link encryptionWarning}, if there is one. */
@@ -61,13 +69,16 @@ export async function encryptionWarning(
  * @throws what snapshotFacts throws if the member's database is damaged
  */
 export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
-  const { fs, clock, source, store, temporaryPath, signal, earlier = [] } = options;
+  const { fs, clock, source, store, temporaryPath, signal, imported, earlier = [] } = options;
   const warning = options.onWarning && (await encryptionWarning(store, options.keys));
   if (warning !== undefined) options.onWarning?.(warning);
   const keyIds = await new OwnKeys(store, options.keys).ids(earlier.map((each) => each.manifest));
   const files = await store.list();
   // Both clocks are read together, because the start plus the duration must give the end.
-  const [startedWallMillis, startedMillis] = [clock.wallMillis(), clock.monotonicMillis()];
+  const [startedWallMillis, startedMillis] = [
+    imported?.millis ?? clock.wallMillis(),
+    clock.monotonicMillis(),
+  ];
   const growth = new FileGrowth();
   const snapshot = await SnapshotFile.create(fs, temporaryPath, {
     partPath: `${temporaryPath}.part`,
@@ -80,6 +91,7 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   const { name, startedAt } = claimed;
   try {
     const stored = await storeSnapshot(name, { file: snapshot, growth }, options);
+    const archive = await options.storeFiles?.(name, stored.revision);
     const described: Manifest = {
       name,
       startedAt: startedAt.toISOString(),
@@ -98,10 +110,14 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
       ...(await membersField(fs, snapshot.partPath)),
       ...(source.hasV2Keys && { omits_v2_keys: true }),
       ...(options.tags?.length ? { tags: options.tags } : {}),
+      ...(archive && { included_files: archive }),
       verification: {},
     };
     const backup = { ...options, manifest: described, snapshot: snapshot.partPath };
-    const manifest = await placedManifest(backup, earlier);
+    const manifest =
+      imported === undefined
+        ? await placedManifest(backup, await withConfirmedIds(backup, earlier))
+        : await imported.place(backup);
     await writeManifest(store, manifest);
     // The claim is the hidden file that has reserved the name (`claims.ts`). A failure to remove it
     // is ignored: it does not affect a complete backup, and a later backup cleans it up.

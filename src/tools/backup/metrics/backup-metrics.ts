@@ -1,6 +1,6 @@
 import type { Gauge } from '../../../base/metrics.js';
 import { readCatalog } from '../catalog.js';
-import { type Manifest, problemOf } from '../manifest.js';
+import { lastDrillOf, type Manifest, problemOf } from '../manifest.js';
 import type { Period } from '../period.js';
 import type { BackupStore } from '../store.js';
 
@@ -128,12 +128,12 @@ export function backupOutcome({ startedAt, durationMillis, file }: Manifest): Ou
 export async function lastDrill(store: BackupStore): Promise<Outcome | undefined> {
   for (const { manifest } of (await readCatalog(store, { limit: MAX_MANIFESTS })).toReversed()) {
     if (manifest instanceof Error) continue;
-    const { drilledAt, drillProblemAt, changes_problem, drillMillis } = manifest.verification;
-    const at = drillProblemAt ?? drilledAt;
+    const { changes_problem, drillMillis } = manifest.verification;
+    const { at, reason } = lastDrillOf(manifest) ?? {};
     if (at === undefined) continue;
     return {
       endedAt: Date.parse(at),
-      isSuccess: (problemOf(manifest) ?? changes_problem) === undefined,
+      isSuccess: (reason ?? problemOf(manifest) ?? changes_problem) === undefined,
       durationMillis: drillMillis,
       bytes: manifest.file.bytes,
     };

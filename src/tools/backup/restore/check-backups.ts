@@ -7,6 +7,7 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
 import { backupError } from '../backup-error.js';
+import { asProblem, type Problem, stateOf } from '../check-problem.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError } from '../encryption/encryption-keys.js';
 import { KeyTrial } from '../encryption/key-ids.js';
@@ -20,7 +21,7 @@ import {
 import { backupOf, keyText } from '../manifest.js';
 import { restorablePeriod } from '../metrics/backup-metrics.js';
 import { updateMetricsFile } from '../metrics/metrics-file.js';
-import type { Period } from '../period.js';
+import { isoText, type Period } from '../period.js';
 import { isLatest, type RecoveryTarget } from '../recovery-target.js';
 import { chainsWithin } from '../retention/recovery-window.js';
 import { type Chain, furthestOf } from '../segments/chain.js';
@@ -32,14 +33,22 @@ import { SegmentRefusal } from '../segments/segment-store.js';
 import { verifyChanges } from '../segments/stored-changes.js';
 import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
 import { type Span, type WindowDemand, windowProblems } from '../spans.js';
-import { type BackupStore, isFileRefusal, StoreError } from '../store.js';
+import { type BackupStore, StoreError } from '../store.js';
 import { type BackupTarget, backupTargets } from '../stores/backup-location.js';
 import { clustersWarning } from '../timelines/clusters.js';
 import { changeText } from '../timelines/history-change.js';
 import { recordTimelines } from '../timelines/record-timelines.js';
-import type { Reset } from '../timelines/reset.js';
+import { type Reset, resetText } from '../timelines/reset.js';
 import { historyChanges } from '../timelines.js';
 import { v2Warning } from '../v2-keys.js';
+import {
+  checkArchives,
+  checkAtRestKeys,
+  type DrilledState,
+  drilledState,
+  type FileCheck,
+  type FileCheckOptions,
+} from './check-files.js';
 import type { DrillOptions } from './drill.js';
 import {
   requireLatest,
@@ -47,7 +56,7 @@ import {
   type UnpackSettings,
   withTimelines,
 } from './recovered-snapshot.js';
-import { recordVerification, verifyBackup } from './verify-backup.js';
+import { recordDrillFailure, recordVerification, verifyBackup } from './verify-backup.js';
 
 /*
  * The work of `backup verify`. It chooses the backups to check, checks the stored changes and the
@@ -57,7 +66,7 @@ import { recordVerification, verifyBackup } from './verify-backup.js';
  * can print them as they come.
  */
 
-export interface CheckOptions extends UnpackSettings, IndexCheckOptions {
+export interface CheckOptions extends UnpackSettings, IndexCheckOptions, FileCheckOptions {
   /** Whether all backups of a store are checked. */
   readonly all?: boolean | undefined;
   /** Without `all`, the backup that has this state is checked. Default: the latest state. */
@@ -73,7 +82,7 @@ export interface CheckOptions extends UnpackSettings, IndexCheckOptions {
 }
 
 /** The result for a backup's snapshot, or for the changes that were stored after it. */
-export type BackupCheck = { readonly name: string } & (
+type DataCheck = { readonly name: string } & (
   | {
       readonly part: 'snapshot';
       readonly state: 'sound';
@@ -98,6 +107,8 @@ export type BackupCheck = { readonly name: string } & (
     }
 );
 
+export type BackupCheck = DataCheck | FileCheck;
+
 /** The result for a {@link WindowDemand}. */
 export interface WindowCheck {
   readonly part: 'window';
@@ -119,11 +130,6 @@ interface ResetCheck {
 
 /** Earlier releases took the row of a bump for a key, and recorded this for good backups. */
 const MISCOUNT = /has the number of keys (\d+) instead of (\d+)$/;
-
-/**
- * An error that concerns only one backup. It is reported, and the other backups are still checked.
- */
-type Problem = BackupDamage | BackupKeyError | StoreError;
 
 /**
  * Checks backups, and writes the results into their manifests.
@@ -152,9 +158,14 @@ export async function* checkBackups(
     const states = new Set<BackupCheck['state']>();
     const lost = new Set<string>();
     const unread = new Set<string>();
+    let damage: string | undefined;
     for await (const check of checkTargets(targets, lost, options)) {
       states.add(check.state);
       if (check.state === 'unreadable') unread.add(check.name);
+      if (check.state === 'damaged') {
+        const isOfLast = check.name === targets.at(-1)?.name;
+        damage = isOfLast ? check.problem : `${check.name}: ${check.problem}`;
+      }
       yield check;
     }
     const last = targets.at(-1);
@@ -168,6 +179,8 @@ export async function* checkBackups(
     const reset = isWholeStore
       ? await recordTimelines(after, { ...options, store: last.store })
       : undefined;
+    if (drillIn)
+      await recordFailure(last, damage, states.has('unreadable') ? undefined : reset, options);
     if (reset !== undefined) yield { part: 'reset', reset };
     if (demand !== undefined && after !== undefined) {
       yield await checkWindow(last.store, after, demand, unread, options);
@@ -181,6 +194,28 @@ export async function* checkBackups(
     });
     throw backupError(error);
   }
+}
+
+/** Records why a drill has failed, if it has, so that nobody takes it for one that passed. */
+async function recordFailure(
+  { store, name, inventory }: BackupTarget,
+  damage: string | undefined,
+  reset: Reset | undefined,
+  options: CheckOptions,
+): Promise<void> {
+  const reason = reset === undefined ? damage : resetText(reset);
+  if (reason === undefined || inventory === undefined) return;
+  const at = isoText(nodeClock.wallMillis());
+  const failure = { at, reason, ...(reset && { is_reset: true as const }) };
+  await recordDrillFailure(store, name, failure).catch(noticeOfRefusal(options));
+}
+
+/** A store that may only be read gets a notice instead of the result. */
+function noticeOfRefusal({ onNotice }: CheckOptions): (error: unknown) => void {
+  return (error) => {
+    if (!(error instanceof StoreError)) throw error;
+    onNotice?.(`the result is not in the manifest: ${error.message}`);
+  };
 }
 
 /**
@@ -338,17 +373,19 @@ async function* checkTargets(
   yield { name, part: 'changes', state: 'damaged', problem: 'their backup is missing or damaged' };
 }
 
+type CheckedSnapshot = SnapshotFacts & { readonly drilled: DrilledState | undefined };
+
 /** What the check of one backup has found. */
 interface Findings {
   /** Undefined if the backup has no usable manifest. */
   readonly chain: Chain | undefined;
-  readonly snapshot: SnapshotFacts | Problem;
+  readonly snapshot: CheckedSnapshot | Problem;
   /** Undefined if no changes are stored after the backup. */
   readonly changes: Awaited<ReturnType<typeof verifyChanges>> | Problem | undefined;
   readonly durationMillis: number;
 }
 
-/** Checks one backup, records the result, and yields it for the snapshot and for the changes. */
+/** Checks one backup, records the result, and yields it for the snapshot, changes and files. */
 async function* checkTarget(
   target: BackupTarget,
   lost: Set<string>,
@@ -357,8 +394,12 @@ async function* checkTarget(
   const { name, file } = target;
   const findings = await examine(target, options);
   const { chain, snapshot, changes } = findings;
+  const files = snapshot instanceof Error ? [] : await checkFiles(target, snapshot, options);
   // A backup that another program prunes during the check looks damaged, but is not.
-  const looksDamaged = snapshot instanceof BackupDamage || changes instanceof BackupDamage;
+  const looksDamaged =
+    snapshot instanceof BackupDamage ||
+    changes instanceof BackupDamage ||
+    files.some(({ state }) => state === 'damaged');
   if (looksDamaged && (await isRemoved(target))) {
     options.onNotice?.(`${name} was removed before it was checked`);
     return;
@@ -379,9 +420,22 @@ async function* checkTarget(
   if (isConclusive(findings)) await recordFindings(target, findings, options);
 
   // Without their snapshot the changes cannot be restored, so their result would mislead.
-  if (snapshot instanceof Error || changes === undefined) return;
+  if (snapshot instanceof Error) return;
   if (changes instanceof Error) yield { name, part: 'changes', ...stateOf(changes) };
-  else yield { name, part: 'changes', state: 'sound', ...changes };
+  else if (changes !== undefined) yield { name, part: 'changes', state: 'sound', ...changes };
+  yield* files;
+}
+
+async function checkFiles(
+  target: BackupTarget,
+  { drilled }: CheckedSnapshot,
+  options: CheckOptions,
+): Promise<FileCheck[]> {
+  const checks: FileCheck[] = [];
+  for await (const check of checkArchives(target, options)) checks.push(check);
+  if (drilled === undefined || checks.some(({ state }) => state !== 'sound')) return checks;
+  for await (const check of checkAtRestKeys(target, drilled, options)) checks.push(check);
+  return checks;
 }
 
 /** Checks the stored changes first, because a drill includes them only if they are sound. */
@@ -414,7 +468,7 @@ function isConclusive({ chain, snapshot, changes }: Findings): boolean {
   return !(changes instanceof Error) || changes instanceof BackupDamage;
 }
 
-/** Writes the findings into the manifest. A store that may only be read gets a notice instead. */
+/** Writes the findings into the manifest. */
 async function recordFindings(
   { store, name }: BackupTarget,
   { snapshot, changes, durationMillis }: Findings,
@@ -426,10 +480,7 @@ async function recordFindings(
     isDrilled: options.drillIn !== undefined,
     durationMillis,
   };
-  await recordVerification(store, nodeClock, name, result).catch((error: unknown) => {
-    if (!(error instanceof StoreError)) throw error;
-    options.onNotice?.(`the result is not in the manifest: ${error.message}`);
-  });
+  await recordVerification(store, nodeClock, name, result).catch(noticeOfRefusal(options));
 }
 
 /** Describes why a snapshot has not passed, and names the decryption key if that is the reason. */
@@ -437,19 +488,6 @@ function snapshotProblem(error: Problem, chain: Chain | undefined): ReturnType<t
   const { state, problem } = stateOf(error);
   const key = state === 'unreadable' && chain?.manifest.key_ids && keyText(chain.manifest);
   return { state, problem: key ? `${problem}; it needs the key ${key}` : problem };
-}
-
-/** Returns an error that concerns only one backup, and throws any other. */
-function asProblem(error: unknown): Problem {
-  if (error instanceof BackupKeyError || error instanceof BackupDamage) return error;
-  if (isFileRefusal(error) && !error.isMissing) return error;
-  throw error;
-}
-
-function stateOf(error: Problem): { state: 'damaged' | 'unreadable' | 'refused'; problem: string } {
-  const problem = error.message;
-  if (error instanceof StoreError) return { state: 'refused', problem };
-  return { state: error instanceof BackupDamage ? 'damaged' : 'unreadable', problem };
 }
 
 /**
@@ -461,12 +499,13 @@ async function checkSnapshot(
   { store, name, file, manifest }: BackupTarget,
   chain: Chain | undefined,
   options: CheckOptions,
-): Promise<SnapshotFacts> {
+): Promise<CheckedSnapshot> {
   if (manifest instanceof Error) throw manifest.refusal ?? new BackupDamage(manifest.message);
   const { drillIn, onNotice, keys, signal } = options;
   const temporary = await temporaryDirectory('etcdkit-backup-');
   try {
     const member = await drillIn?.(temporary.path);
+    let drilled: DrilledState | undefined;
     const drill =
       member &&
       (async (snapshot: string, facts: SnapshotFacts) => {
@@ -476,19 +515,22 @@ async function checkSnapshot(
         const warnings = alarmWarnings(await storedAlarms(nodeFs, snapshot));
         if (warnings !== '') onNotice?.(warnings.trimEnd());
         if (chain === undefined || chain.end.revision === facts.revision) {
+          drilled = await drilledState(snapshot, facts.revision);
           return drillSnapshot(snapshot, facts, member);
         }
         const path = join(temporary.path, 'rebuilt.db');
         const plan = planWith(chain, chain.end.revision);
         await rebuildDatabase({ ...plan, fs: nodeFs, store, keys, snapshot, path, signal });
         await nodeFs.remove(snapshot);
+        drilled = await drilledState(path, plan.revision);
         return drillSnapshot(path, await snapshotFacts(nodeFs, path), member);
       });
     const onWarning = (warning: string) => onNotice?.(`Warning: ${warning}`);
     const files = { fs: nodeFs, store, file, manifest, temporaryDirectory: temporary.path };
-    return await runStep(`verifying ${name}`, options, (onProgress) =>
+    const facts = await runStep(`verifying ${name}`, options, (onProgress) =>
       verifyBackup({ ...options, ...files, onWarning, onProgress, drill }),
     );
+    return { ...facts, drilled };
   } finally {
     await temporary.remove();
   }

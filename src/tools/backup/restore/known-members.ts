@@ -31,6 +31,10 @@ export class KnownMembers {
     return new KnownMembers(members.every(({ name }) => name !== '') ? members : []);
   }
 
+  get names(): string[] {
+    return this.#members.map(({ name }) => name);
+  }
+
   /** Returns the settings that the member with this name had; undefined if there is none. */
   settingsOf(name: string): MemberSettings | undefined {
     const member = this.#members.find((each) => each.name === name);

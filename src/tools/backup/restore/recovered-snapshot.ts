@@ -10,10 +10,11 @@ import { refuseUnusedDatabase } from '../../files/database/unused-database.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError, type DecryptionKeys } from '../encryption/encryption-keys.js';
 import { KeyTrial } from '../encryption/key-ids.js';
+import type { StoredState } from '../included/stored-files.js';
 import type { Inventory } from '../inventory.js';
 import { type Manifest, manifestFile } from '../manifest.js';
 import { isLatest, type RecoveryTarget } from '../recovery-target.js';
-import { type Chain, furthestOf, revisionFlags } from '../segments/chain.js';
+import { type Chain, completeMillis, furthestOf, revisionFlags } from '../segments/chain.js';
 import { SegmentDamage } from '../segments/continuation.js';
 import { rebuildDatabase } from '../segments/rebuild-database.js';
 import { planRecovery, plansFor, type RecoveryPlan } from '../segments/recovery-plan.js';
@@ -68,6 +69,8 @@ export interface RecoveredSnapshot {
   readonly hasOtherUsers: boolean;
   /** Whether the cluster may have had other members at that revision than the snapshot. */
   readonly hasOtherMembers: boolean;
+  /** Leads to the included files. Undefined without a manifest. */
+  readonly stored?: StoredState | undefined;
 }
 
 export interface UnpackSettings extends OperationOptions {
@@ -182,6 +185,13 @@ async function recoverFromChains(
     timeline: timelineWith(inventory.timelines, chosen).number,
     knownRevision: known.end.revision,
     knownMillis: known.untilMillis,
+    stored: {
+      store,
+      inventory,
+      manifest,
+      revision,
+      untilMillis: named ? completeMillis(manifest) : state.timeMillis,
+    },
     isChosen: !isNamed,
     hasOtherUsers: named === undefined && hasOtherUsers(history, chosen, revision),
     hasOtherMembers: named === undefined && hasOtherMembers(history, chosen, revision),

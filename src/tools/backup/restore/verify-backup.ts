@@ -117,6 +117,25 @@ export async function recordVerification(
   if (!isPresent) await store.remove(manifestFile(name));
 }
 
+/**
+ * Records that a drill has failed as a whole, in the manifest of the last backup that it checked.
+ * @throws StoreError
+ */
+export async function recordDrillFailure(
+  store: BackupStore,
+  name: string,
+  drill_failure: Verification['drill_failure'],
+): Promise<void> {
+  const manifest = await readManifest(store, name).catch((error: unknown) => {
+    if (!(error instanceof ManifestError)) throw error;
+  });
+  if (!manifest || manifest.verification.drillProblem === drill_failure?.reason) return;
+  await writeManifest(store, {
+    ...manifest,
+    verification: { ...manifest.verification, drill_failure },
+  });
+}
+
 /** Merges a new result into the earlier ones. Only the fields that the new check covers change. */
 function verificationAfter(
   before: Verification,

@@ -1,6 +1,7 @@
 import { ToolError } from '../../../base/tool-error.js';
 import { writeManifest } from '../catalog.js';
 import { mapInParallel, sha256Of } from '../chunks.js';
+import { type Archive, archivesIn, nodesOf } from '../included/archive-name.js';
 import { type Inventory, readInventory } from '../inventory.js';
 import { type Manifest, manifestFile, problemOf } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
@@ -188,6 +189,7 @@ async function carryOut(
     changes.sort((a, b) => b.firstRevision - a.firstRevision);
     for (const { file } of changes) await store.remove(file);
     for (const file of others) await store.remove(file.name);
+    for (const { file } of archivesOfChanges(archivesIn(own))) await store.remove(file);
   } else if (action === 'remove') {
     await store.removeBackup(name).catch(async (error: unknown) => {
       const isLocked = isFileRefusal(error) && error.refusal === 'locked';
@@ -195,6 +197,16 @@ async function carryOut(
       throw error;
     });
   }
+}
+
+/**
+ * Returns the archives of a backup that only its changes need. Of each node, the first complete one
+ * belongs to the snapshot, and the last may be the newest files that the node has left.
+ */
+function archivesOfChanges(archives: readonly Archive[]): Archive[] {
+  return nodesOf(archives).flatMap((node) =>
+    archives.filter((archive) => archive.node === node && archive.isComplete).slice(1, -1),
+  );
 }
 
 /**

@@ -1,6 +1,7 @@
 import { nounFor } from '../../../base/counted.js';
+import { archivesIn } from '../included/archive-name.js';
 import type { Inventory } from '../inventory.js';
-import { backupName, type Manifest, problemOf } from '../manifest.js';
+import { backupName, type Manifest, problemOf, type Verification } from '../manifest.js';
 import { DAY, lengthText, WEEK } from '../period.js';
 import { type Chain, completeMillis } from '../segments/chain.js';
 import { hasTag } from '../tags.js';
@@ -27,7 +28,10 @@ export const NO_WINDOW_WARNING = `--keep keeps full backups, and incremental bac
 /** The reason of the backups that {@link withoutAmbiguousRemovals} has saved. */
 export const AMBIGUOUS_PERIOD = 'the period may be meant as months, so nothing is removed';
 
-type Backups = Pick<Inventory, 'entries' | 'chains' | 'orphans' | 'nowMillis'>;
+/** Bounds what is kept for nodes, in case each backup comes from a pod with a new host name. */
+const MAX_KEPT_NODES = 9;
+
+type Backups = Pick<Inventory, 'entries' | 'chains' | 'orphans' | 'nowMillis' | 'files'>;
 
 /** Whether a backup stays, and why. */
 export interface Verdict {
@@ -38,7 +42,8 @@ export interface Verdict {
 
 /**
  * Returns the full backups that stay even if they are older than the window, each with the reason:
- * those that a rule or a tag keeps, and the last that passed a check and a drill. The result depends
+ * those that a rule or a tag keeps, the last that passed a check and a drill, and the last with the
+ * files of each node. The result depends
  * only on the times of the backups, not on the current time, so neither a pause in backups nor a
  * wrong clock removes them all.
  * @param manifests the sound backups of one cluster, oldest first
@@ -46,12 +51,48 @@ export interface Verdict {
 function singleBackups(
   manifests: readonly Manifest[],
   rules: readonly KeepRule[],
+  nodes: ControlPlaneNodes,
 ): ReadonlyMap<Manifest | undefined, string> {
-  const kept = new Map([...lastChecked(manifests), ...keptByRules(manifests, rules)]);
+  const kept = new Map([
+    ...lastWithFiles(manifests, nodes),
+    ...lastChecked(manifests),
+    ...keptByRules(manifests, rules, nodes),
+  ]);
   for (const manifest of manifests) {
     if (manifest.tags !== undefined) kept.set(manifest, taggedReason(manifest.tags));
   }
   return kept;
+}
+
+/** For each backup, the control-plane nodes of which it has all files. */
+type ControlPlaneNodes = (backup: Manifest) => readonly string[];
+
+function controlPlaneNodes({ files }: Backups): ControlPlaneNodes {
+  const nodes = new Map<string, Set<string>>();
+  for (const { backup, node, isControlPlane, isComplete } of archivesIn(files)) {
+    if (isControlPlane && isComplete) nodes.set(backup, new Set(nodes.get(backup)).add(node));
+  }
+  return ({ name }) => [...(nodes.get(name) ?? [])];
+}
+
+/**
+ * A node that is lost stores no more files, and the backups of the others must not push out its last
+ * ones. They stay until files are stored for other members, so those of a retired node do go.
+ */
+function lastWithFiles(
+  manifests: readonly Manifest[],
+  nodes: ControlPlaneNodes,
+): ReadonlyMap<Manifest, string> {
+  const members = manifests.findLast((manifest) => nodes(manifest).length > 0)?.members_digest;
+  const last = new Map<string, Manifest>();
+  for (const manifest of manifests.filter(({ members_digest }) => members_digest === members)) {
+    for (const node of nodes(manifest)) {
+      last.delete(node);
+      last.set(node, manifest);
+    }
+  }
+  const latest = [...last].slice(-MAX_KEPT_NODES);
+  return new Map(latest.map(([node, backup]) => [backup, `it has the last files of ${node}`]));
 }
 
 function taggedReason(tags: readonly string[]): string {
@@ -59,17 +100,21 @@ function taggedReason(tags: readonly string[]): string {
 }
 
 function lastChecked(manifests: readonly Manifest[]): ReadonlyMap<Manifest | undefined, string> {
-  const lastWith = (check: 'verifiedAt' | 'drilledAt') =>
-    manifests.findLast(({ verification }) => verification[check] !== undefined);
+  const lastWith = (passed: (verification: Verification) => unknown) =>
+    manifests.findLast(({ verification }) => passed(verification));
   return new Map([
-    [lastWith('verifiedAt'), 'it is the last that passed a check'],
-    [lastWith('drilledAt'), 'it is the last that passed a drill'],
+    [lastWith((each) => each.verifiedAt), 'it is the last that passed a check'],
+    [
+      lastWith((each) => each.drilledAt && !each.drill_failure),
+      'it is the last that passed a drill',
+    ],
   ]);
 }
 
 function keptByRules(
   manifests: readonly Manifest[],
   rules: readonly KeepRule[],
+  nodes: ControlPlaneNodes,
 ): ReadonlyMap<Manifest, string> {
   const kept = new Map<Manifest, string>();
   for (const { intervalOf, count, text } of rules.toReversed()) {
@@ -77,7 +122,10 @@ function keptByRules(
     for (const manifest of manifests.toReversed()) {
       const interval = intervalOf(new Date(manifest.startedAt));
       const later = covered.get(interval) ?? [];
-      if (later.some((other) => canReplace(other, manifest))) continue;
+      const laterNodes = later.flatMap(nodes);
+      const hasOtherNode =
+        later.length < MAX_KEPT_NODES && nodes(manifest).some((node) => !laterNodes.includes(node));
+      if (!hasOtherNode && later.some((other) => canReplace(other, manifest))) continue;
       if (later.length === 0 && covered.size === count) break;
       covered.set(interval, [...later, manifest]);
       kept.set(manifest, `the rule ${text} keeps it`);
@@ -111,6 +159,7 @@ export function judgeBackups(inventory: Backups, retention: Retention, made?: Ma
     singles: singleBackups(
       sound.map(({ manifest }) => manifest),
       retention.rules,
+      controlPlaneNodes(inventory),
     ),
     protection: protectionOf(own, latest),
   };
@@ -155,6 +204,7 @@ export function judgeSelected(
   const byRule = keptByRules(
     selected.map(({ manifest }) => manifest),
     retention.rules,
+    controlPlaneNodes(inventory),
   );
   const windows = [keptWindow(sound, undefined, nowMillis)];
   if (retention.withinMillis !== undefined)

@@ -223,6 +223,8 @@ export class BackupChoice {
   async #lastExtensible(chains: readonly Chain[]): Promise<Chain | undefined> {
     for (const chain of chains.toReversed()) {
       const { manifest, restorable, end } = chain;
+      // Nothing proves that the cluster continues an imported file, or when it had that state.
+      if (manifest.imported !== undefined) continue;
       const isWhole = !this.#lost.has(manifest.name) && restorable?.end.revision === end.revision;
       if (isWhole && (await this.#keys.match(manifest))) return chain;
     }

@@ -1,10 +1,12 @@
 /**
  * The settings of the backup follower (`follower.ts`), which all its parts share, and its events.
  */
+
 import type { Clock } from '../../../base/platform/time/clock.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import type { EncryptionKeys } from '../encryption/encryption-keys.js';
+import type { Archive } from '../included/archive-name.js';
 import type { Manifest } from '../manifest.js';
 import type { Period } from '../period.js';
 import type { BackupStore } from '../store.js';
@@ -15,6 +17,7 @@ export type FollowerEvent =
   | { readonly kind: 'backup'; readonly manifest: Manifest }
   | { readonly kind: 'following'; readonly backup: string; readonly revision: number }
   | { readonly kind: 'segment'; readonly segment: Segment }
+  | { readonly kind: 'files'; readonly archive: Archive; readonly count: number }
   | {
       readonly kind: 'pruned';
       readonly backup: string;
@@ -36,6 +39,11 @@ export interface FollowerOptions {
    * @param leftBackup a backup whose stored changes the cluster is known not to continue
    */
   readonly backUp: (signal: AbortSignal, leftBackup: string | undefined) => Promise<Manifest>;
+  /**
+   * Called at each interval before its changes are published, and at the end.
+   * @param revision the last one that has been received
+   */
+  readonly storeFiles?: ((backup: string, revision: number) => Promise<void>) | undefined;
   /** Returns the options, including the time limit, for a short call. */
   readonly callOptions: () => CallOptions;
   /** How long changes are collected before they are stored as a segment. */

@@ -138,7 +138,9 @@ export class Follower {
     if (!extended.isContinued) this.#times = new ChangeTimes();
     try {
       await this.#extend(extended);
-      if (this.#options.signal.aborted) await this.#backups.finish(extended);
+      if (!this.#options.signal.aborted) return;
+      await this.#options.storeFiles?.(extended.manifest.name, extended.end.revision);
+      await this.#backups.finish(extended);
     } catch (error) {
       this.#backups.distrust();
       if (error instanceof HistoryLostError) {
@@ -269,6 +271,8 @@ export class Follower {
    */
   async #store({ extended, queue, receiver, writer }: Extension): Promise<void> {
     const sealed = queue.oldest;
+    // The files go first, so that no stored value lacks its at-rest key.
+    await this.#options.storeFiles?.(extended.manifest.name, queue.open.end.revision);
     if (sealed !== undefined) {
       const segment = await writer.publish(sealed, sealed.start.hash ?? receiver.startHash);
       queue.removeOldest();

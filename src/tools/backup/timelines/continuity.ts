@@ -31,7 +31,7 @@ import { changeRows, readProblem, type StoreReading } from './stored-rows.js';
 /** Readers finish at most this many comparisons, the latest ones. Each reads a file of changes. */
 const MAX_DEFERRED_CHECKS = 32;
 
-interface NewBackup extends NewSnapshot {
+export interface NewBackup extends NewSnapshot {
   readonly store: BackupStore;
   readonly keys?: EncryptionKeys | undefined;
   /** A backup whose stored changes the backup follower has found not to be the cluster's. */

@@ -23,6 +23,8 @@ export interface ArchivedFile {
   /** The path in the archive, which may be anything. */
   readonly name: string;
   readonly size: number;
+  /** The type, owner, mode and link target, if the archive is a tar. */
+  readonly header?: Header;
   /** Valid until the next file is requested. Undefined for a link or an unsupported encoding. */
   readonly content: (() => AsyncIterable<Uint8Array>) | undefined;
 }
@@ -39,7 +41,7 @@ export async function* tarFiles(chunks: AsyncGenerator<Uint8Array>): AsyncGenera
   const input = new Input(chunks);
   try {
     for (let entry = await nextEntry(input); entry !== undefined; entry = await nextEntry(input)) {
-      const { name, type, storedBytes, block, extended } = entry;
+      const { name, type, header, storedBytes, block, extended } = entry;
       // GNU's map comes before the stored bytes, whereas that of pax is a part of them.
       const gnuMap = type === 'SparseFile' ? await gnuLayout(input, block) : undefined;
       const end = input.position + padded(storedBytes);
@@ -50,6 +52,7 @@ export async function* tarFiles(chunks: AsyncGenerator<Uint8Array>): AsyncGenera
       yield {
         name: type === 'Directory' ? `${name}/` : name,
         size: Math.max(layout?.size ?? 0, storedBytes),
+        header,
         content,
       };
       await input.skipTo(end);
@@ -70,13 +73,16 @@ async function nextEntry(input: Input) {
     // Without the whole name, a file whose shortened name ends with a slash is taken for a directory.
     const wholeName = sparseField(extended, 'name') ?? pax.path ?? (longName || undefined);
     const known = wholeName === undefined ? undefined : { path: String(wholeName) };
-    const { nullBlock, cksumValid, type, path = '', size = 0 } = new Header(block, 0, known);
+    const header = new Header(block, 0, known);
+    if (pax.linkpath !== undefined) header.linkpath = String(pax.linkpath);
+    const { nullBlock, cksumValid, type, path = '', size = 0 } = header;
     if (nullBlock) return undefined;
     if (!cksumValid) throw new Error('a header has a wrong checksum');
     if (type !== 'ExtendedHeader' && type !== 'NextFileHasLongPath') {
       return {
         name: known?.path ?? path,
         type,
+        header,
         storedBytes: validSize(pax.size ?? size),
         block,
         extended,

@@ -5,7 +5,7 @@
  */
 
 import { posix } from 'node:path';
-import { pathInContainer, volumeAt } from '../../kubernetes/volumes.js';
+import { pathInContainer, volumeAt } from '../../pods/volumes.js';
 import { commandLine } from '../advice.js';
 import type { DirectoryFacts, Facts } from '../facts.js';
 import { platformOf } from '../platform.js';

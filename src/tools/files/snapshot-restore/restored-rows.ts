@@ -30,6 +30,9 @@ export interface RestoredCluster {
 /** Term of all log entries of a restored member. */
 export const RESTORED_TERM = 1;
 
+/** The row of `meta` with the revision up to which a member compacts when it starts. */
+const SCHEDULED_COMPACTION = 'scheduledCompactRev';
+
 const REPLACED_BUCKETS = ['members', 'members_removed', 'meta'] as const;
 type ReplacedBucket = (typeof REPLACED_BUCKETS)[number];
 
@@ -87,16 +90,22 @@ export function planChanges(
   bumped: number | undefined,
 ): RowChanges {
   const members = peers.map(({ id, context }): Row => [Buffer.from(id.toString(16)), context]);
-  const revision = bumped === undefined ? undefined : encodeRevisionKey(bumped, 0);
+  const bump = bumped === undefined ? undefined : planBump(meta, bumped);
   const replaced = new Map<ReplacedBucket, readonly Row[]>([
     ['members', sorted(members)],
     ['members_removed', []],
-    ['meta', restoredMeta(meta, peers, revision)],
+    ['meta', restoredMeta(bump?.replaced.get('meta') ?? meta, peers)],
   ]);
+  return { replaced, lastKeyRow: bump?.lastKeyRow };
+}
+
+/** Returns the changes that bump the revision of a snapshot, and leave its members as they are. */
+export function planBump(meta: readonly Row[], bumped: number): RowChanges & { lastKeyRow: Row } {
+  const revision = encodeRevisionKey(bumped, 0);
+  const others = meta.filter(([key]) => String(key) !== SCHEDULED_COMPACTION);
+  const rows = sorted([...others, [Buffer.from(SCHEDULED_COMPACTION), revision]]);
   // The row belongs to no key and has an empty value. It only raises the latest revision.
-  const lastKeyRow: Row | undefined =
-    revision === undefined ? undefined : [revision, Buffer.alloc(0)];
-  return { replaced, lastKeyRow };
+  return { replaced: new Map([['meta', rows]]), lastKeyRow: [revision, Buffer.alloc(0)] };
 }
 
 /**
@@ -119,11 +128,7 @@ export function withAuthDisabled(changes: RowChanges, auth: readonly Row[]): Row
  * Resets the applied index and term to those of the new, short log. Otherwise a server would treat
  * new entries as already applied.
  */
-function restoredMeta(
-  meta: readonly Row[],
-  peers: readonly RestoredMember[],
-  compacted: Buffer | undefined,
-): Row[] {
+function restoredMeta(meta: readonly Row[], peers: readonly RestoredMember[]): Row[] {
   // A restored standby is an independent cluster, so the rows that name its source are dropped.
   const kept = meta.filter(([key]) => !isFollowRow(key));
   const rows = new Map<string, Buffer>(
@@ -134,7 +139,6 @@ function restoredMeta(
   // `confState` lists Raft's voters. etcd's own restore leaves the old ones in it, but they do not
   // exist in the new cluster, so we write the new ones.
   if (rows.has('confState')) rows.set('confState', confStateJson(peers));
-  if (compacted !== undefined) rows.set('scheduledCompactRev', compacted);
   return sorted([...rows].map(([key, value]): Row => [Buffer.from(key, 'latin1'), value]));
 }
 

@@ -4,7 +4,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { isPlainList, type PlainValue } from '../../../../base/plain-value.js';
 import type { Fs } from '../../../../base/platform/files/fs.js';
 import { listAt, objectAt, textAt, valueAt } from '../../../decoding/object-fields.js';
-import { replaceVariables } from '../../../kubernetes/pod-spec.js';
+import { replaceVariables } from '../../../pods/pod-spec.js';
 import type { Platform } from '../../start-facts.js';
 import { launchOfContainer, variableOf, volumeOf } from './container.js';
 import { commandsIn, type Launch, readText, type Variable, type Word } from './launch.js';

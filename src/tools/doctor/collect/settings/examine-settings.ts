@@ -18,7 +18,7 @@ import { hostAddresses } from '../../../../base/platform/network/host-addresses.
 import { nodeClock } from '../../../../base/platform/time/node-clock.js';
 import { certificateFacts } from '../../../../protocol/tls/certificate-facts.js';
 import { loadKeyPair, parseCertificates } from '../../../../protocol/tls/key-pair.js';
-import { volumeAt } from '../../../kubernetes/volumes.js';
+import { volumeAt } from '../../../pods/volumes.js';
 import {
   fileOf,
   initialCluster,

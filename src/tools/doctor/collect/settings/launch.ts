@@ -8,7 +8,7 @@
 import { toUtf8 } from '../../../../base/decode-text.js';
 import type { Fs } from '../../../../base/platform/files/fs.js';
 import { ToolError } from '../../../../base/tool-error.js';
-import { replaceVariables } from '../../../kubernetes/pod-spec.js';
+import { replaceVariables } from '../../../pods/pod-spec.js';
 import type { Misreading, Place, SettingsFacts } from '../../start-facts.js';
 
 /** One word of a command line, without its quotes, and where it is written. */

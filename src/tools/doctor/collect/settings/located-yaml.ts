@@ -5,7 +5,7 @@ import { aliasTarget, plainContent, yamlDocuments } from '../../../../base/bound
 import { errorMessage } from '../../../../base/errors.js';
 import type { PlainValue } from '../../../../base/plain-value.js';
 import { ToolError } from '../../../../base/tool-error.js';
-import type { FieldPath } from '../../../kubernetes/pod-spec.js';
+import type { FieldPath } from '../../../pods/pod-spec.js';
 import type { Place } from '../../start-facts.js';
 
 /** A value in a file. All its scalars are strings. */

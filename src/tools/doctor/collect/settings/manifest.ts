@@ -5,7 +5,7 @@
 
 import type { PlainValue } from '../../../../base/plain-value.js';
 import { listAt, textAt, valueAt } from '../../../decoding/object-fields.js';
-import { containersOf, type PodContainer, type PodText } from '../../../kubernetes/pod-spec.js';
+import { containersOf, type PodContainer, type PodText } from '../../../pods/pod-spec.js';
 import type { Platform } from '../../start-facts.js';
 import { type Launch, unexpandedVariables } from './launch.js';
 import { type Located, within } from './located-yaml.js';

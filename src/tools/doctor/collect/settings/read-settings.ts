@@ -7,7 +7,7 @@
 import { hostname } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 import type { Fs } from '../../../../base/platform/files/fs.js';
-import { pathOnMachine } from '../../../kubernetes/volumes.js';
+import { pathOnMachine } from '../../../pods/volumes.js';
 import { settingOf } from '../../settings.js';
 import type { Refusal, Setting, SettingsFacts } from '../../start-facts.js';
 import { type Launch, plainText, readSmallFile, type Word } from './launch.js';

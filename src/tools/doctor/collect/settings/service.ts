@@ -2,7 +2,7 @@
 
 import { isErrno } from '../../../../base/platform/errno.js';
 import type { Fs } from '../../../../base/platform/files/fs.js';
-import { replaceVariables } from '../../../kubernetes/pod-spec.js';
+import { replaceVariables } from '../../../pods/pod-spec.js';
 import type { Misreading } from '../../start-facts.js';
 import { launchOfDockerRun } from './docker-run.js';
 import { type Launch, readText, unexpandedVariables, type Variable, type Word } from './launch.js';

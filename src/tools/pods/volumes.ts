@@ -13,7 +13,7 @@ export interface Mount {
   readonly hostPath: string | undefined;
 }
 
-function isWithin(path: string, directory: string): boolean {
+export function isWithin(path: string, directory: string): boolean {
   return path === directory || path.startsWith(`${directory.replace(/\/$/, '')}/`);
 }
 

@@ -1,0 +1,15 @@
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { LOCATIONS } from '../sources/source-flags.js';
+
+/** Flags of the commands that store files of the node with a backup. */
+export const INCLUDE_FLAGS = {
+  include: valueFlag(
+    LOCATIONS,
+    '',
+    'also store this file or directory, up to 32 MiB in all; needs encryption; can be repeated',
+    { mayBeEmpty: false },
+  ),
+  'include-control-plane': boolFlag(
+    'also store what the static pods of --kubeadm or --static-pod need: PKI, manifests, kubeconfigs and the EncryptionConfiguration, or the token of k3s and RKE2; needs encryption',
+  ),
+};

@@ -1,0 +1,63 @@
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { modifiedMillisOf } from '../../base/platform/files/places.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { ToolError } from '../../base/tool-error.js';
+import { BackupKeyError } from '../../tools/backup/encryption/encryption-keys.js';
+import {
+  type CheckedSnapshot,
+  checkSnapshotFile,
+} from '../../tools/backup/making/snapshot-import.js';
+import { isEndpoint } from '../../tools/sources/endpoint-text.js';
+import {
+  openSource,
+  type Source,
+  type SourceOptions,
+} from '../../tools/sources/open/open-source.js';
+import { badArguments } from '../exit.js';
+
+/** The snapshot file of `backup run --from`. It is unpacked into a temporary directory. */
+export class SnapshotInput {
+  readonly #location: string;
+  readonly #givenMillis: number | undefined;
+  readonly #options: SourceOptions;
+  #source: Source | undefined;
+
+  /** @param givenMillis the value of `--taken-at` */
+  constructor(location: string, givenMillis: number | undefined, options: SourceOptions) {
+    this.#location = location;
+    this.#givenMillis = givenMillis;
+    this.#options = options;
+  }
+
+  /** @throws CommandFailure, ToolError, ErrnoException */
+  async open(): Promise<CheckedSnapshot> {
+    const location = this.#location;
+    const isOther = location.includes('://') || (await isEndpoint(nodeFs, location));
+    if (isOther || (await nodeFs.stat(location))?.isDirectory) {
+      const hint = '--endpoints or --context names a cluster';
+      throw badArguments('--from takes one snapshot file, or - for standard input', { hint });
+    }
+    const clues = {
+      givenMillis: this.#givenMillis,
+      modifiedMillis: await modifiedMillisOf(location),
+      nowMillis: nodeClock.wallMillis(),
+    };
+    try {
+      const source = await openSource({ ...this.#options, location, isBackup: true });
+      this.#source = source;
+      return await checkSnapshotFile(await source.path(), {
+        ...clues,
+        manifest: source.backup?.manifest,
+      });
+    } catch (error) {
+      if (!(error instanceof ToolError && error.cause instanceof BackupKeyError))
+        throw this.#source?.named(error) ?? error;
+      const hint = 'pipe it from "etcdkit backup restore FILE --identity KEY --to -" into --from -';
+      throw new ToolError('invalid-input', `${location} is encrypted`, { cause: error, hint });
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#source?.close();
+  }
+}

@@ -1,0 +1,174 @@
+import { hostname } from 'node:os';
+import { basename } from 'node:path';
+import { errorMessage } from '../../../base/errors.js';
+import { FileTree } from '../../../base/platform/files/file-tree.js';
+import { TreeReader } from '../../../base/platform/files/read-tree.js';
+import type { Clock } from '../../../base/platform/time/clock.js';
+import { shownText } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { addControlPlane } from '../../pods/control-plane-files.js';
+import { isEncryptionConfig } from '../../pods/copied-node.js';
+import type { EncryptionKeys } from '../encryption/encryption-keys.js';
+import type { Manifest } from '../manifest.js';
+import { type BackupStore, StoreError } from '../store.js';
+import { ARCHIVE_LIMITS, storeArchive } from './archive.js';
+import { type Archive, nodeName } from './archive-name.js';
+
+/** A mount that hangs must not hold up the backup of the data. */
+const READ_MILLIS = 20_000;
+/**
+ * A file that changes all the time must not fill the store. After this many archives in one period,
+ * changes wait for the next, except those of an EncryptionConfiguration.
+ */
+const CHANGES = { maxArchives: 20, periodMillis: 60 * 60 * 1000 };
+/** A backup follower extends one backup while it makes the next. */
+const REMEMBERED_BACKUPS = 2;
+const SHOWN_PROBLEMS = 5;
+const STATIC_POD = /^(etcd|kube-(apiserver|controller-manager|scheduler))\.yaml$/;
+
+export interface InclusionOptions {
+  /** The values of `--include`. */
+  readonly paths: readonly string[];
+  /** For `--include-control-plane`: the directory or manifest of the static pods. */
+  readonly staticPods: string | undefined;
+  readonly keys: EncryptionKeys;
+  readonly clock: Clock;
+}
+
+/** What an attempt to store the files has done. */
+export interface IncludedFiles {
+  /** Undefined if none was needed, or none could be stored. */
+  readonly archive?: Archive | undefined;
+  readonly count: number;
+  /** Says which files are not stored. The backup of the data is complete in spite of it. */
+  readonly failure: ToolError | undefined;
+}
+
+/** A backup, and the revision that its cluster is known to have reached. */
+type State = Pick<Manifest, 'name' | 'revision'>;
+
+interface Reading {
+  readonly tree: FileTree;
+  readonly problems: readonly string[];
+}
+
+/** Stores the files of this node beside the backups that one process makes or extends. */
+export class Inclusion {
+  readonly #options: InclusionOptions;
+  #node = nodeName(hostname());
+  /** The last archive of each of the latest backups. */
+  readonly #stored = new Map<string, Reading>();
+  /** Operators stop a static pod by moving its manifest away. The node is incomplete meanwhile. */
+  readonly #staticPods = new Set<string>();
+  /** Set while a read runs past its time limit. Each further read would block another thread. */
+  #isStuck = false;
+  #period = { startMillis: Number.NEGATIVE_INFINITY, archives: 0 };
+
+  constructor(options: InclusionOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Reads the files, and stores them unless the backup has them already. Call this after the data
+   * has been received: the files then have every at-rest key that the data needs.
+   */
+  async store(store: BackupStore, { name: backup, revision }: State): Promise<IncludedFiles> {
+    const { clock, keys, staticPods } = this.#options;
+    const reading = await this.#readInTime();
+    const { tree, problems } = reading;
+    const result = (...more: string[]): IncludedFiles => ({
+      count: tree.files.length,
+      failure: failureOf([...problems, ...more]),
+    });
+    const isComplete = problems.length === 0;
+    if (tree.files.length === 0 && !isComplete) return result();
+
+    const before = this.#stored.get(backup);
+    if (before !== undefined) {
+      const changed = changedFiles(before.tree, tree);
+      const isRepaired = isComplete && before.problems.length > 0;
+      if (changed.length === 0 && !isRepaired) return result();
+      if (changed.length > 0 && !changed.some(isEncryptionConfig) && this.#isPeriodFull())
+        return result(
+          `${changed[0]?.path} has changed again, after ${CHANGES.maxArchives} changes in an hour`,
+        );
+    }
+
+    const kind = { isControlPlane: staticPods !== undefined, isComplete };
+    const facts = { backup, revision, millis: clock.wallMillis(), node: this.#node, ...kind };
+    try {
+      const archive = await storeArchive(store, facts, tree, keys);
+      this.#remember(backup, reading);
+      return { ...result(), archive };
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      return result(error.message);
+    }
+  }
+
+  #remember(backup: string, reading: Reading): void {
+    if (this.#stored.delete(backup)) this.#period.archives++;
+    this.#stored.set(backup, reading);
+    for (const name of [...this.#stored.keys()].slice(0, -REMEMBERED_BACKUPS))
+      this.#stored.delete(name);
+  }
+
+  #isPeriodFull(): boolean {
+    const now = this.#options.clock.monotonicMillis();
+    if (now - this.#period.startMillis >= CHANGES.periodMillis)
+      this.#period = { startMillis: now, archives: 0 };
+    return this.#period.archives >= CHANGES.maxArchives;
+  }
+
+  /** Never rejects: whatever goes wrong with the files must not cost the data. */
+  async #readInTime(): Promise<Reading> {
+    const failed = (problem: string): Reading => ({ tree: new FileTree(), problems: [problem] });
+    const late = failed(`reading them takes more than ${READ_MILLIS / 1000} s`);
+    if (this.#isStuck) return late;
+    return new Promise((resolve) => {
+      const timer = this.#options.clock.setTimer(READ_MILLIS, () => {
+        this.#isStuck = true;
+        resolve(late);
+      });
+      const end = (reading: Reading): void => {
+        timer.cancel();
+        this.#isStuck = false;
+        resolve(reading);
+      };
+      this.#read().then(end, (error: unknown) => end(failed(errorMessage(error))));
+    });
+  }
+
+  async #read(): Promise<Reading> {
+    const { paths, staticPods } = this.#options;
+    const reader = new TreeReader(ARCHIVE_LIMITS);
+    // The control plane comes first, so that no other file uses up the limits before it.
+    if (staticPods !== undefined) {
+      this.#node = nodeName((await addControlPlane(reader, staticPods)) ?? this.#node);
+      for (const path of this.#staticPods) await reader.add(path, 'required');
+      for (const { path } of reader.tree.files)
+        if (STATIC_POD.test(basename(path))) this.#staticPods.add(path);
+    }
+    for (const path of paths) await reader.add(path, 'required');
+    return { tree: reader.tree, problems: [...reader.problems] };
+  }
+}
+
+/**
+ * Returns the files that are new or different. A deletion is no change here: it may be the very
+ * accident from which the node has to be restored. The next full backup records it.
+ */
+function changedFiles(before: FileTree, after: FileTree): FileTree['files'] {
+  return after.files.filter(({ path, kind, content, uid, gid, mode }) => {
+    const old = before.get(path);
+    const hasSameAccess = old?.uid === uid && old.gid === gid && old.mode === mode;
+    return !(hasSameAccess && old.kind === kind && old.content.equals(content));
+  });
+}
+
+function failureOf(problems: readonly string[]): ToolError | undefined {
+  if (problems.length === 0) return undefined;
+  const shown = problems.slice(0, SHOWN_PROBLEMS).map(shownText);
+  if (problems.length > shown.length) shown.push(`and ${problems.length - shown.length} more`);
+  return new ToolError('io', `the data is backed up, but not all files: ${shown.join('; ')}`);
+}

@@ -1,0 +1,167 @@
+import type { FileTree } from '../../../base/platform/files/file-tree.js';
+import { copiedNode, encryptionFilesIn } from '../../pods/copied-node.js';
+import { asProblem } from '../check-problem.js';
+import type { DecryptionKeys } from '../encryption/encryption-keys.js';
+import type { Inventory } from '../inventory.js';
+import type { StoredValue } from '../kubernetes-data.js';
+import type { Manifest } from '../manifest.js';
+import { isoText } from '../period.js';
+import type { Chain } from '../segments/chain.js';
+import type { BackupStore } from '../store.js';
+import { clustersOf } from '../timelines/clusters.js';
+import { earlierTimelines, timelineWith } from '../timelines.js';
+import { readArchive } from './archive.js';
+import { type Archive, archivesIn, nodesOf } from './archive-name.js';
+import { type AtRestKeys, readAtRestConfig, tryAtRestKeys } from './at-rest-keys.js';
+
+/** A state of a store, whose files are wanted. */
+export interface StoredState {
+  readonly store: BackupStore;
+  readonly inventory: Inventory;
+  /** The backup that has the state. */
+  readonly manifest: Manifest;
+  readonly revision: number;
+  /** An idle cluster keeps its revision while files change. Default: the last such change. */
+  readonly untilMillis?: number | undefined;
+}
+
+/** The files that a node had at a state. */
+export interface FilesOfNode {
+  readonly archive: Archive;
+  readonly tree: FileTree;
+  /** False if some files are in no archive, because they could not be read. */
+  readonly isComplete: boolean;
+  readonly atRest: AtRestKeys;
+  readonly warnings: readonly string[];
+}
+
+/** Returns the archives of a backup, with the one that its manifest names even if that is lost. */
+export function archivesOf(
+  { files }: Inventory,
+  chains: readonly Pick<Chain, 'manifest'>[],
+): Archive[] {
+  const backups = new Set(chains.map(({ manifest }) => manifest.name));
+  const names = new Set([
+    ...archivesIn(files).flatMap(({ file, backup }) => (backups.has(backup) ? file : [])),
+    ...chains.flatMap(({ manifest }) => manifest.included_files ?? []),
+  ]);
+  return archivesIn([...names].map((name) => ({ name })));
+}
+
+/** Chooses and reads the included files that belong to a state. */
+export class StoredFiles {
+  /** The archives of the state's own backup. */
+  readonly own: readonly Archive[];
+  readonly #state: StoredState;
+  readonly #keys: DecryptionKeys | undefined;
+  /**
+   * Each node may make backups of its own, and one that is made by hand has no files. So the other
+   * backups count too: those of the timeline, and those from before a restore of the cluster.
+   */
+  readonly #ofTimeline: readonly Archive[];
+  readonly #beforeRestore: readonly Archive[];
+
+  constructor(state: StoredState, keys: DecryptionKeys | undefined) {
+    const { inventory, manifest } = state;
+    const timeline = timelineWith(inventory.timelines, state);
+    const isOwn = (chain: Chain): boolean => chain.manifest.name === manifest.name;
+    const cluster = new Set(clustersOf(inventory.chains).find((chains) => chains.some(isOwn)));
+    const earlier = earlierTimelines(inventory.timelines, timeline).flatMap(({ chains }) =>
+      chains.filter((chain) => cluster.has(chain)),
+    );
+    this.#state = state;
+    this.#keys = keys;
+    this.#ofTimeline = archivesOf(inventory, timeline.chains);
+    this.#beforeRestore = archivesOf(inventory, earlier).sort((a, b) => a.millis - b.millis);
+    this.own = this.#ofTimeline.filter(({ backup }) => backup === manifest.name);
+  }
+
+  /** The nodes that have files. The one that is closest to the state comes last. */
+  get nodes(): string[] {
+    return nodesOf([...this.#beforeRestore, ...this.#ofTimeline, ...this.own]);
+  }
+
+  /**
+   * Returns the last files that a node has stored up to the state. They are read only at intervals,
+   * so a new at-rest key may be in the next archive, which is then taken instead.
+   * @param samples encrypted values of the state
+   * @param purpose a restore also falls back to the previous archive, and to other backups. A drill
+   *   does not, because that would hide a fault
+   * @throws BackupDamage, BackupKeyError, StoreError
+   */
+  async of(
+    node: string,
+    samples: readonly StoredValue[],
+    purpose: 'restore' | 'drill',
+  ): Promise<FilesOfNode> {
+    const history = [...this.#beforeRestore, ...this.#ofTimeline].filter((at) => at.node === node);
+    const at = this.#currentIn(history);
+    const [current, next, previous] = [history[at] as Archive, history[at + 1], history[at - 1]];
+    const others =
+      purpose === 'restore' ? [next, previous] : next?.backup === current.backup ? [next] : [];
+
+    const first = await this.#read(current, history, samples).catch(asProblem);
+    const problem = first instanceof Error ? first.message : lackOf(first.atRest);
+    for (const other of problem === undefined ? [] : others) {
+      const files = other && (await this.#read(other, history, samples).catch(asProblem));
+      if (files === undefined || files instanceof Error || files.atRest.failures.length > 0)
+        continue;
+      if (!(first instanceof Error) && lackOf(files.atRest) !== undefined) continue;
+      const warning = `the files of ${isoText(files.archive.millis)} are used, because those of ${isoText(current.millis)} do not fit: ${problem}`;
+      return { ...files, warnings: [warning, ...files.warnings] };
+    }
+    if (first instanceof Error) throw first;
+    return first;
+  }
+
+  /** Returns the index of the last archive up to the state, or else of the first one after it. */
+  #currentIn(history: readonly Archive[]): number {
+    const { revision, untilMillis = Number.POSITIVE_INFINITY } = this.#state;
+    const firstOwn = history.find((archive) => this.own.includes(archive));
+    const isReached = (archive: Archive): boolean => {
+      if (this.#beforeRestore.includes(archive)) return true;
+      if (archive.revision !== revision) return archive.revision < revision;
+      if (archive === firstOwn) return true;
+      const isOfOtherBackup = firstOwn !== undefined && archive.backup !== firstOwn.backup;
+      return archive.millis <= untilMillis && !isOfOtherBackup;
+    };
+    return Math.max(0, history.findLastIndex(isReached));
+  }
+
+  /** Reads an archive. If it is incomplete, the last complete one supplies what it lacks. */
+  async #read(
+    archive: Archive,
+    history: readonly Archive[],
+    samples: readonly StoredValue[],
+  ): Promise<FilesOfNode> {
+    const { store } = this.#state;
+    const tree = await readArchive(store, archive, this.#keys);
+    // A backup with only `--include` says nothing about the control plane of the earlier ones.
+    const earlier = history.slice(0, history.indexOf(archive)).filter((each) => each.isComplete);
+    const controlPlane = earlier.findLast((each) => each.isControlPlane);
+    const isWhole = archive.isComplete && (archive.isControlPlane || controlPlane === undefined);
+    const base = isWhole ? undefined : (controlPlane ?? earlier.at(-1));
+    const warnings: string[] = [];
+    let { isComplete } = archive;
+    if (base !== undefined) {
+      const older = await readArchive(store, base, this.#keys).catch(asProblem);
+      const lack = `the files of ${isoText(archive.millis)} are incomplete`;
+      if (older instanceof Error) {
+        warnings.push(`${lack}, and the earlier ones cannot be read: ${older.message}`);
+      } else {
+        for (const entry of older.entries) tree.add(entry);
+        warnings.push(`${lack}; the rest is as of ${isoText(base.millis)}`);
+      }
+      isComplete = !(older instanceof Error);
+    }
+    const paths = await encryptionFilesIn(tree);
+    const configs = await Promise.all(
+      paths.map((path) => readAtRestConfig(copiedNode(tree), path)),
+    );
+    return { archive, tree, isComplete, warnings, atRest: tryAtRestKeys(samples, configs) };
+  }
+}
+
+function lackOf({ failures, unconfigured }: AtRestKeys): string | undefined {
+  return failures[0] ?? (unconfigured[0] && `they lack ${unconfigured[0]}`);
+}

@@ -1,0 +1,79 @@
+import { dirname, isAbsolute, join } from 'node:path';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { shellWord } from '../../../base/shell-word.js';
+import { shownText } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
+import {
+  distributionOf,
+  manifestsIn,
+  memberSettingsIn,
+  type NodeFiles,
+} from '../../pods/node-layout.js';
+import { storedMembers } from '../stored-members.js';
+
+/* For `backup restore --kubeadm`: takes the member to restore from the manifest of its static pod. */
+
+export interface PodMember {
+  readonly manifest: string;
+  readonly name: string;
+  /** Paths on the machine, not in the container. The WAL's is empty if it is the default. */
+  readonly directory: string;
+  readonly walDirectory: string;
+  readonly peerUrls: string;
+  readonly token: string | undefined;
+}
+
+/**
+ * Returns undefined if the node has no manifest that describes a member. k3s, RKE2 and OpenShift
+ * have none, because they decide themselves how a member starts.
+ */
+export async function podMemberIn(
+  node: NodeFiles,
+  staticPods: string,
+): Promise<PodMember | undefined> {
+  const [first = staticPods] = manifestsIn(node, staticPods);
+  if (distributionOf(first) !== 'kubeadm') return undefined;
+  for (const manifest of [first, join(dirname(first), 'etcd.yaml')]) {
+    if (!node.isFile(manifest)) return undefined;
+    const settings = await memberSettingsIn(node, manifest);
+    if (settings === undefined) continue;
+    const { values, file } = settings;
+    const member = {
+      manifest,
+      name: values.get('name') ?? 'default',
+      directory: file('data-dir'),
+      walDirectory: file('wal-dir'),
+      peerUrls: values.get('initial-advertise-peer-urls') ?? 'http://localhost:2380',
+      token: values.get('initial-cluster-token'),
+    };
+    const hasVariable = Object.values(member).some((value) => /\$[({\w]/.test(value ?? ''));
+    return hasVariable || !isAbsolute(member.directory) ? undefined : member;
+  }
+  return undefined;
+}
+
+/**
+ * Returns `--initial-cluster` for a member. That of the manifest will not do: kubeadm lists only the
+ * members that existed when the node joined, so the nodes would restore different clusters.
+ * @throws ToolError if the snapshot has several members, and this is not one of them
+ */
+export async function initialClusterFor(
+  { name, peerUrls }: Pick<PodMember, 'name' | 'peerUrls'>,
+  snapshot: string,
+): Promise<string> {
+  const own = { name, peerUrls: peerUrls.split(',') };
+  const textOf = (members: readonly { name: string; peerUrls: readonly string[] }[]): string =>
+    members.flatMap((each) => each.peerUrls.toSorted().map((url) => `${each.name}=${url}`)).join();
+  const stored = await storedMembers(nodeFs, snapshot).catch((cause: unknown) => {
+    if (!(cause instanceof SyntaxError)) throw cause;
+    const message = 'the members in the backup cannot be read: list them with --initial-cluster';
+    throw new ToolError('invalid-argument', message, { cause });
+  });
+  // A member that was added but has never started has no name, and no node to restore it on.
+  const members = stored.filter((each) => each.name !== '');
+  if (members.length <= 1) return textOf([own]);
+  if (members.some((each) => textOf([each]) === textOf([own]))) return textOf(members);
+  const message = shownText(`this node is ${textOf([own])}, but the backup has ${textOf(members)}`);
+  const hint = `give the same --initial-cluster on all nodes, or --initial-cluster=${shellWord(textOf([own]))} for a cluster of this node alone`;
+  throw new ToolError('invalid-argument', message, { hint });
+}

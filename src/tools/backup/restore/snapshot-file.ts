@@ -1,0 +1,70 @@
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
+import { isLmdbFile } from '../../../storage/offline/database.js';
+import { HASH_BYTES, hasTrailingHash, withHash } from '../../../storage/snap/snapshot-checksum.js';
+import { readBboltFile } from '../../files/bbolt/read-bbolt.js';
+import { damagePhrase } from '../../files/database/verify-file.js';
+import {
+  latestRevision,
+  planBump,
+  standbyRevision,
+} from '../../files/snapshot-restore/restored-rows.js';
+import { fileChunks } from '../chunks.js';
+
+/* The second half of a restore for tools that restore a snapshot file themselves, as k3s does. */
+
+export interface SnapshotFileOptions {
+  readonly skipsHashCheck: boolean;
+  /** These tools have no flag for it, so the bump is made in the file. 0 changes nothing. */
+  readonly bumpRevision: bigint;
+}
+
+/**
+ * Checks a recovered snapshot, and then returns the bytes of a file that `etcdutl` accepts.
+ * @param path a temporary file, which is changed
+ * @throws ToolError, ErrnoException
+ */
+export async function snapshotFileOf(
+  path: string,
+  { skipsHashCheck, bumpRevision }: SnapshotFileOptions,
+): Promise<AsyncIterable<Buffer>> {
+  if (await isLmdbFile(nodeFs, path)) {
+    const hint = 'restore it to a data directory, and then name the file member/snap/db in that';
+    throw new ToolError('invalid-input', `${path} is a database of etcdkit, not a snapshot`, {
+      hint,
+    });
+  }
+  if (skipsHashCheck) await removeHash(path);
+  const damage = await damagePhrase(nodeFs, path);
+  if (damage !== undefined) throw new ToolError('failed', `${path} ${damage}`);
+  if (!skipsHashCheck && !(await removeHash(path))) {
+    const hint = "a copy of a member's db has no hash: restore it with --skip-hash-check";
+    throw new ToolError('failed', 'snapshot missing hash but --skip-hash-check=false', { hint });
+  }
+  if (bumpRevision > 0n) await bump(path, bumpRevision);
+  return withHash(fileChunks(nodeFs, path));
+}
+
+/** Returns false if the file had none. */
+async function removeHash(path: string): Promise<boolean> {
+  const file = await nodeFs.open(path, { write: true });
+  try {
+    const size = await file.size();
+    if (hasTrailingHash(size)) await file.truncate(size - HASH_BYTES);
+    return hasTrailingHash(size);
+  } finally {
+    await file.close();
+  }
+}
+
+async function bump(path: string, amount: bigint): Promise<void> {
+  const { replaced, lastKeyRow } = await readBboltFile(nodeFs, path, async (file) => {
+    const meta = await file.allRows('meta');
+    const bumped = Math.max(await latestRevision(file), standbyRevision(meta)) + Number(amount);
+    if (!Number.isSafeInteger(bumped))
+      throw new ToolError('failed', `--bump-revision ${amount} is too large`);
+    return planBump(meta, bumped);
+  });
+  await amendBboltFile(nodeFs, path, { replaced, appended: { bucket: 'key', row: lastKeyRow } });
+}

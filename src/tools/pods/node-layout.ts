@@ -1,0 +1,82 @@
+import { basename, dirname, join } from 'node:path';
+import type { PlainValue } from '../../base/plain-value.js';
+import { type ProgramSettings, settingsOf } from './static-pod.js';
+
+/*
+ * Where kubeadm, OpenShift, k3s and RKE2 keep the settings of etcd and of the API server. The same
+ * rules apply to this machine and to the files that a backup includes.
+ */
+
+export const KUBEADM_MANIFESTS = '/etc/kubernetes/manifests';
+/** The name of the API server's manifest with kubeadm and RKE2, and its name with OpenShift. */
+export const API_SERVERS = ['kube-apiserver.yaml', 'kube-apiserver-pod.yaml'];
+/**
+ * The path of etcd's configuration file with k3s and RKE2, relative to each directory that the user
+ * may name: `/var/lib/rancher/k3s`, its subdirectory `server`, and so on.
+ */
+const RANCHER_CONFIGS = ['server/db/etcd/config', 'db/etcd/config', 'etcd/config', 'config'];
+/**
+ * The file with the encryption keys of k3s and RKE2, relative to the directory of etcd's
+ * configuration file.
+ */
+const RANCHER_KEYS = '../../cred/encryption-config.json';
+/**
+ * The files to look for in a directory, in order of preference. A node whose etcd runs on other
+ * machines has no manifest of etcd, but its API server's manifest also names etcd's endpoints and
+ * certificates.
+ */
+const MANIFESTS = ['etcd.yaml', 'etcd-pod.yaml', ...API_SERVERS, ...RANCHER_CONFIGS];
+
+/** The files of a control-plane node. Symbolic links are followed. */
+export interface NodeFiles {
+  isFile(path: string): boolean;
+  isDirectory(path: string): boolean;
+  /** Reads a YAML file. */
+  readonly read: (path: string) => Promise<PlainValue>;
+}
+
+/**
+ * Returns the manifests in a directory, or the path itself if it is not a directory. For a
+ * directory without any, this returns the path of the missing `etcd.yaml`, so that the error names
+ * a file.
+ */
+export function manifestsIn(node: Omit<NodeFiles, 'read'>, path: string): string[] {
+  if (path !== KUBEADM_MANIFESTS && !node.isDirectory(path)) return [path];
+  const files = MANIFESTS.map((name) => join(path, name));
+  const present = files.filter((file) => node.isFile(file));
+  return present.length > 0 ? present : files.slice(0, 1);
+}
+
+/** Says who has written one of the files of {@link manifestsIn}. `rancher` is k3s or RKE2. */
+export function distributionOf(manifest: string): 'kubeadm' | 'openshift' | 'rancher' {
+  if (basename(manifest) === 'config') return 'rancher';
+  return /^(etcd|kube-apiserver)-pod\.yaml$/.test(basename(manifest)) ? 'openshift' : 'kubeadm';
+}
+
+/** Returns the path of the API server's EncryptionConfiguration, if the node has one. */
+export async function encryptionFileIn(node: NodeFiles, path: string): Promise<string | undefined> {
+  const [first = path] = manifestsIn(node, path);
+  const beside = (name: string): string => join(dirname(first), name);
+  if (distributionOf(first) === 'rancher' && node.isFile(beside(RANCHER_KEYS)))
+    return beside(RANCHER_KEYS);
+  const own = basename(first).startsWith('etcd') ? [] : [first];
+  // Only regular files are read. `--static-pod` may name a pipe, which can be read only once, and
+  // has already been read to find the endpoints.
+  for (const manifest of [...own, ...API_SERVERS.map(beside)]) {
+    if (!node.isFile(manifest)) continue;
+    for (const { file } of await settingsOf(await node.read(manifest), node.read)) {
+      const found = file('encryption-provider-config');
+      if (found !== '') return found;
+    }
+  }
+  return undefined;
+}
+
+/** Returns the settings of the member that a manifest runs; undefined if it runs none. */
+export async function memberSettingsIn(
+  { read }: NodeFiles,
+  manifest: string,
+): Promise<ProgramSettings | undefined> {
+  const programs = await settingsOf(await read(manifest), read);
+  return programs.find(({ values }) => values.has('data-dir'));
+}
