@@ -3,10 +3,10 @@ import { counted } from '../../base/counted.js';
 import { shellWord } from '../../base/shell-word.js';
 import { shownText } from '../../base/shown-key.js';
 import type { AtRestKeys } from '../../tools/backup/included/at-rest-keys.js';
-import type { FilesOfNode } from '../../tools/backup/included/stored-files.js';
 import { isoText } from '../../tools/backup/period.js';
 import { staticPodFlag } from '../../tools/backup/restore/node-plan.js';
 import type { PodMember } from '../../tools/backup/restore/pod-member.js';
+import type { FilesOfNode } from '../../tools/backup/restore/stored-files.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 /** What `backup restore` has done for a node beyond its data, and what is left to do. */

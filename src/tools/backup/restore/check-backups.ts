@@ -7,7 +7,6 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
 import { backupError } from '../backup-error.js';
-import { asProblem, type Problem, stateOf } from '../check-problem.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError } from '../encryption/encryption-keys.js';
 import { KeyTrial } from '../encryption/key-ids.js';
@@ -49,6 +48,7 @@ import {
   type FileCheck,
   type FileCheckOptions,
 } from './check-files.js';
+import { asProblem, type Problem, stateOf } from './check-problem.js';
 import type { DrillOptions } from './drill.js';
 import {
   requireLatest,

@@ -1,5 +1,4 @@
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import { asProblem, stateOf } from '../check-problem.js';
 import type { DecryptionKeys } from '../encryption/encryption-keys.js';
 import { readArchive } from '../included/archive.js';
 import { nodeName, nodesOf } from '../included/archive-name.js';
@@ -9,11 +8,12 @@ import {
   tryAtRestKeys,
   untriedKeyNotes,
 } from '../included/at-rest-keys.js';
-import { archivesOf, type FilesOfNode, StoredFiles } from '../included/stored-files.js';
 import { encryptedSamples, hasKubernetesData, type StoredValue } from '../kubernetes-data.js';
 import { isoText } from '../period.js';
 import type { BackupTarget } from '../stores/backup-location.js';
+import { asProblem, stateOf } from './check-problem.js';
 import { KnownMembers } from './known-members.js';
+import { archivesOf, type FilesOfNode, StoredFiles } from './stored-files.js';
 
 /* The part of `backup verify` that concerns included files, and the at-rest keys in them. */
 

@@ -7,12 +7,12 @@ import { encryptionFileIn, KUBEADM_MANIFESTS, type NodeFiles } from '../../pods/
 import type { DecryptionKeys } from '../encryption/encryption-keys.js';
 import { nodeName } from '../included/archive-name.js';
 import { type AtRestKeys, readAtRestConfig, tryAtRestKeys } from '../included/at-rest-keys.js';
-import { type FilesOfNode, StoredFiles } from '../included/stored-files.js';
 import { encryptedSamples } from '../kubernetes-data.js';
 import { KnownMembers } from './known-members.js';
 import { type PodMember, podMemberIn } from './pod-member.js';
 import type { RecoveredSnapshot } from './recovered-snapshot.js';
 import { chooseNode, requireRoomFor } from './restore-files.js';
+import { type FilesOfNode, StoredFiles } from './stored-files.js';
 
 /*
  * Works out what a restore does for a node beyond its data: which member its static pod runs, which

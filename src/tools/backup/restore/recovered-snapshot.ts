@@ -10,7 +10,6 @@ import { refuseUnusedDatabase } from '../../files/database/unused-database.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError, type DecryptionKeys } from '../encryption/encryption-keys.js';
 import { KeyTrial } from '../encryption/key-ids.js';
-import type { StoredState } from '../included/stored-files.js';
 import type { Inventory } from '../inventory.js';
 import { type Manifest, manifestFile } from '../manifest.js';
 import { isLatest, type RecoveryTarget } from '../recovery-target.js';
@@ -37,6 +36,7 @@ import {
   withAdvice,
   withKeyAdvice,
 } from './restore-advice.js';
+import type { StoredState } from './stored-files.js';
 
 /*
  * The first half of every restore: finds the backup that has the wanted state, and writes that

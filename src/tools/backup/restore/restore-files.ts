@@ -6,7 +6,7 @@ import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { isPodManifest } from '../../pods/copied-node.js';
 import { nodeName } from '../included/archive-name.js';
-import type { StoredFiles } from '../included/stored-files.js';
+import type { StoredFiles } from './stored-files.js';
 
 /* Puts the included files of a node back, for `--with-files` and `--files-to`. */
 

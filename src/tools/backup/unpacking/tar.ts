@@ -1,5 +1,4 @@
 import { Header } from 'tar/header';
-import { Pax } from 'tar/pax';
 import { startingWith } from '../chunks.js';
 
 /*
@@ -66,15 +65,16 @@ export async function* tarFiles(chunks: AsyncGenerator<Uint8Array>): AsyncGenera
 /** Reads a header, with the long name or extended header before it. Returns undefined at the end. */
 async function nextEntry(input: Input) {
   const limit = input.position + MAX_META_BYTES;
-  let [extended, longName] = ['', ''];
+  let extended: PaxRecords = new Map();
+  let longName = '';
   for (;;) {
     const block = await input.read(BLOCK_BYTES);
-    const pax = Pax.parse(extended);
     // Without the whole name, a file whose shortened name ends with a slash is taken for a directory.
-    const wholeName = sparseField(extended, 'name') ?? pax.path ?? (longName || undefined);
-    const known = wholeName === undefined ? undefined : { path: String(wholeName) };
+    const wholeName =
+      sparseField(extended, 'name') ?? extended.get('path') ?? (longName || undefined);
+    const known = wholeName === undefined ? undefined : { path: wholeName };
     const header = new Header(block, 0, known);
-    if (pax.linkpath !== undefined) header.linkpath = String(pax.linkpath);
+    header.linkpath = extended.get('linkpath') ?? header.linkpath ?? '';
     const { nullBlock, cksumValid, type, path = '', size = 0 } = header;
     if (nullBlock) return undefined;
     if (!cksumValid) throw new Error('a header has a wrong checksum');
@@ -83,16 +83,35 @@ async function nextEntry(input: Input) {
         name: known?.path ?? path,
         type,
         header,
-        storedBytes: validSize(pax.size ?? size),
+        storedBytes: validSize(Number(extended.get('size') ?? size)),
         block,
         extended,
       };
     }
     if (input.position + validSize(size) > limit) throw new Error('a header is too large');
-    const text = (await input.read(padded(size))).toString('utf8', 0, size);
-    if (type === 'ExtendedHeader') extended = text;
-    else [longName = ''] = text.split('\0', 1);
+    const body = (await input.read(padded(size))).subarray(0, size);
+    if (type === 'ExtendedHeader') extended = paxRecords(body);
+    else [longName = ''] = body.toString().split('\0', 1);
   }
+}
+
+type PaxRecords = ReadonlyMap<string, string>;
+
+/**
+ * Each record is `LENGTH NAME=VALUE` and a line break. The library splits at line breaks instead,
+ * and so loses a long name that has one.
+ */
+function paxRecords(body: Buffer): PaxRecords {
+  const records = new Map<string, string>();
+  for (let at = 0; at < body.length && body[at] !== 0; ) {
+    const length = Number.parseInt(body.toString('latin1', at, at + NUMBER_BYTES), 10);
+    const record = length > 0 ? body.toString('utf8', at, at + length) : '';
+    const [, name, value = ''] = /^\d+ ([^=]+)=(.*)\n$/s.exec(record) ?? [];
+    if (name === undefined) throw new Error('an extended header is invalid');
+    records.set(name, value);
+    at += length;
+  }
+  return records;
 }
 
 async function gnuLayout(input: Input, header: Buffer): Promise<Layout> {
@@ -121,10 +140,11 @@ function numberAt(block: Buffer, at: number): number {
 /** Returns undefined for the obsolete versions 0.0 and 0.1 of the sparse format. */
 async function paxLayout(
   input: Input,
-  extended: string,
+  extended: PaxRecords,
   storedBytes: number,
 ): Promise<Layout | undefined> {
-  if (!extended.includes(' GNU.sparse.')) return { size: storedBytes, regions: [0, storedBytes] };
+  const isSparse = [...extended.keys()].some((name) => name.startsWith('GNU.sparse.'));
+  if (!isSparse) return { size: storedBytes, regions: [0, storedBytes] };
   if (sparseField(extended, 'major') !== '1') return undefined;
   // The map has a number on each line, and begins with the count of regions.
   const limit = input.position + Math.min(MAX_META_BYTES, storedBytes);
@@ -138,8 +158,8 @@ async function paxLayout(
   return { size: validSize(Number(sparseField(extended, 'realsize'))), regions: numbers.slice(1) };
 }
 
-function sparseField(extended: string, name: string): string | undefined {
-  return new RegExp(`^\\d+ GNU\\.sparse\\.${name}=(.*)$`, 'm').exec(extended)?.[1];
+function sparseField(extended: PaxRecords, name: string): string | undefined {
+  return extended.get(`GNU.sparse.${name}`);
 }
 
 /** @param end the position in the archive at which the file's stored bytes end */

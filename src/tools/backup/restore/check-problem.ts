@@ -1,6 +1,6 @@
-import { BackupDamage } from './damage.js';
-import { BackupKeyError } from './encryption/encryption-keys.js';
-import { isFileRefusal, StoreError } from './store.js';
+import { BackupDamage } from '../damage.js';
+import { BackupKeyError } from '../encryption/encryption-keys.js';
+import { isFileRefusal, StoreError } from '../store.js';
 
 /**
  * An error that concerns only one backup. It is reported, and the other backups are still checked.

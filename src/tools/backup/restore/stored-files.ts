@@ -1,7 +1,9 @@
 import type { FileTree } from '../../../base/platform/files/file-tree.js';
 import { copiedNode, encryptionFilesIn } from '../../pods/copied-node.js';
-import { asProblem } from '../check-problem.js';
 import type { DecryptionKeys } from '../encryption/encryption-keys.js';
+import { readArchive } from '../included/archive.js';
+import { type Archive, archivesIn, nodesOf } from '../included/archive-name.js';
+import { type AtRestKeys, readAtRestConfig, tryAtRestKeys } from '../included/at-rest-keys.js';
 import type { Inventory } from '../inventory.js';
 import type { StoredValue } from '../kubernetes-data.js';
 import type { Manifest } from '../manifest.js';
@@ -10,9 +12,7 @@ import type { Chain } from '../segments/chain.js';
 import type { BackupStore } from '../store.js';
 import { clustersOf } from '../timelines/clusters.js';
 import { earlierTimelines, timelineWith } from '../timelines.js';
-import { readArchive } from './archive.js';
-import { type Archive, archivesIn, nodesOf } from './archive-name.js';
-import { type AtRestKeys, readAtRestConfig, tryAtRestKeys } from './at-rest-keys.js';
+import { asProblem } from './check-problem.js';
 
 /** A state of a store, whose files are wanted. */
 export interface StoredState {
