@@ -4,6 +4,7 @@ import { setTimeout } from 'node:timers/promises';
 import { execa } from 'execa';
 import { expect, it } from 'vitest';
 import { fixturePath, RECORDED_RELEASES } from '../../support/fixtures.js';
+import { newKey, put } from '../recovery/node.js';
 import { jsonLines, Site } from './site.js';
 
 it.each(RECORDED_RELEASES)(
@@ -44,5 +45,11 @@ it.each(RECORDED_RELEASES)(
     expect((await read('--from=STORE --timeline=2')).kvs).toEqual(
       (await read('--context=prod')).kvs,
     );
+
+    const key = await newKey(join(site.home, 'files.key'));
+    const file = put(join(site.home, 'ca.key'));
+    await site.succeed(`backup run --context=prod ${key.write} --include=${file} --keep-last=1`);
+    const { stdout } = await site.succeed(`backup verify STORE --all ${key.read}`);
+    expect(stdout).toContain('sound (1 file as of');
   },
 );

@@ -1,0 +1,69 @@
+import { copyFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { IS_WINDOWS } from '../../../src/base/platform/system.js';
+import { succeed } from '../../safety/support.js';
+import { listed } from '../backup-scene.js';
+import { controlPlane } from './node.js';
+
+describe.skipIf(IS_WINDOWS)('a drill of Kubernetes', () => {
+  it.each([
+    ['all keys', ['key2', 'key1'], 0],
+    ['only the old key', ['key1'], 1],
+    ['only the new key', ['key2'], 1],
+    ['another secret under the name of a key', ['key1', 'key2/b'], 1],
+  ])('with %s', async (_, keys, exitCode) => {
+    const { store, node, secret, client, backUpNode, verify } = await controlPlane();
+    for (const name of ['rewritten', 'deleted']) await secret(name, 'retired');
+    await client.kv.deleteRange({ key: '/registry/secrets/shop/deleted' });
+    await secret('rewritten', 'key1');
+    await secret('new', 'key2');
+    // Neither an earlier backup nor a copy that the API server does not read hides a stale key.
+    node.setKeys('key1', 'key2');
+    copyFileSync(node.config, node.path('etc/kubernetes/pki/enc.yaml.bak'));
+    await backUpNode();
+    node.setKeys(...keys);
+    await backUpNode();
+    expect(await verify('--drill')).toMatchObject({ exitCode, stderr: '' });
+    const { verification, restorable } = (await listed(store)).at(-1);
+    expect([restorable, verification.drillProblem, 'drill_failure' in verification]).toEqual([
+      true,
+      undefined,
+      exitCode === 1,
+    ]);
+    node.setKeys('key1', 'key2');
+    expect((await verify(`--drill --encryption-provider-config=${node.config}`)).exitCode).toBe(0);
+    expect(await succeed(`backup list ${store}`)).not.toContain('drill failed');
+  });
+
+  it('fails if a key was replaced under its name while old values remain', async () => {
+    const { node, secret, backUpNode, verify } = await controlPlane();
+    await secret('old', 'key1');
+    await secret('new', 'key1/b');
+    node.setKeys('key1/b');
+    await backUpNode();
+    expect((await verify('--drill')).stdout).toContain(
+      'does not decrypt /registry/secrets/shop/old',
+    );
+  });
+
+  it('says what the backup alone cannot restore, unless it is quiet', async () => {
+    const { node, secret, client, backUp, backUpNode, verify } = await controlPlane();
+    await backUp();
+    expect((await verify('--drill')).stderr).toBe('');
+    await secret('db', 'key1');
+    await client.put('/registry/secrets/shop/kms', 'k8s:enc:kms:v2:vault:xyz');
+    await backUp();
+    expect(await verify('--drill')).toMatchObject({
+      exitCode: 0,
+      stderr: expect.stringMatching(/aescbc key key1.*KMS plugin vault.*--include-control-plane/s),
+    });
+    expect(await verify('--drill --quiet')).toEqual({ exitCode: 0, stdout: '', stderr: '' });
+    await backUpNode();
+    expect(await verify('--drill')).toMatchObject({
+      exitCode: 0,
+      stderr: expect.stringMatching(/^Note: .*KMS plugin vault.*\n$/),
+    });
+    node.setKeys('key0');
+    expect((await verify(`--drill --encryption-provider-config=${node.config}`)).exitCode).toBe(1);
+  });
+});
