@@ -20,22 +20,32 @@ import { directoryOf, settingsOf } from './member-settings.js';
 import { answering, nameOf, successorOf } from './member-state.js';
 import { type ConfiguredMember, platformOf } from './platform.js';
 import { newVolumeStep, selfJoinSteps } from './platform-rejoin.js';
+import { procedure } from './procedure.js';
 import { isOn, settingOf, textOf } from './settings.js';
 import { removeStep, setSteps, startStep, stopAndStart } from './settings-advice.js';
 import { shareAddress } from './urls.js';
-import type { Step } from './verdict.js';
+import type { Procedure, Step } from './verdict.js';
 
 /**
- * Returns the steps that restart a member with an empty data directory, so that it copies the data
- * from the other members.
+ * Returns the procedure that restarts a member with an empty data directory, so that it copies the
+ * data from the other members.
  * @param directory the member's data directory, if known
  * @param replaced ids of all members that are to be replaced; none of them is made the leader
  */
-export function rejoinSteps(
+export function rejoinProcedure(
   facts: Facts,
   member: MemberFacts,
   directory: DirectoryFacts | undefined,
   replaced: readonly string[] = [member.id],
+): Procedure {
+  return procedure(['remove', 'empty'], rejoinSteps(facts, member, directory, replaced));
+}
+
+function rejoinSteps(
+  facts: Facts,
+  member: MemberFacts,
+  directory: DirectoryFacts | undefined,
+  replaced: readonly string[],
 ): readonly Step[] {
   const current = facts.members.length > 0 ? facts.members : (directory?.members ?? []);
   const successor = successorOf(facts, member);

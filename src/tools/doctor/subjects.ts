@@ -15,7 +15,7 @@ import { publishedUrls } from './own-connection.js';
 import { textOf, urlsOf } from './settings.js';
 import type { SettingsFacts } from './start-facts.js';
 import { shareAddress } from './urls.js';
-import type { Rule, Verdict } from './verdict.js';
+import type { DraftVerdict, Rule } from './verdict.js';
 
 /**
  * How far a member works:
@@ -274,7 +274,7 @@ export function listText(words: readonly string[]): string {
 }
 
 /** A rule that looks at one member at a time. */
-export type SubjectRule = (subject: Subject, facts: Facts) => readonly Verdict[];
+export type SubjectRule = (subject: Subject, facts: Facts) => readonly DraftVerdict[];
 
 /** Applies a rule to each member, and names that member in its verdicts. */
 export function forEachSubject(rule: SubjectRule): Rule {
@@ -285,6 +285,9 @@ export function forEachSubject(rule: SubjectRule): Rule {
 }
 
 /** Whether one of these verdicts already names the cause of this member's trouble. */
-export function isExplained({ name }: Pick<Subject, 'name'>, causes: readonly Verdict[]): boolean {
+export function isExplained(
+  { name }: Pick<Subject, 'name'>,
+  causes: readonly DraftVerdict[],
+): boolean {
   return causes.some(({ members }) => members?.includes(name));
 }

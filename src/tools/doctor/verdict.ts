@@ -47,17 +47,22 @@ export interface Step {
    * other steps, or only gives more information.
    */
   readonly optional?: true;
-  /**
-   * Marks a step that advises something harmful in words only. The evidence gate recognizes harmful
-   * commands, actions and changes by itself.
-   */
-  readonly harm?: Harm;
 }
 
-/** What a step does that would hurt a healthy member or its clients. */
+/** What a procedure does that would hurt a healthy member or its clients. */
 export type Harm = 'remove' | 'empty' | 'restore' | 'kill';
 
-/** A fact that must be true for the harmful steps of a verdict to be right. */
+/** Steps that are advised together or not at all. `procedure.ts` builds and joins them. */
+export interface Procedure {
+  /** All that its steps may do, also those that say it only in words. */
+  readonly harms: readonly Harm[];
+  readonly steps: readonly Step[];
+}
+
+/** A step outside of a procedure does no harm, and makes sense without any procedure. */
+export type Advice = Step | Procedure;
+
+/** A fact that must be true for the procedures of a verdict to be right. */
 export type Premise =
   | {
       /**
@@ -86,15 +91,23 @@ export interface Verdict {
   readonly next: readonly Step[];
   /** The names of the members whose trouble it explains. */
   readonly members?: readonly string[];
-  /** What its harmful steps rest on. Without premises, `evidence-gate.ts` lets no such step pass. */
+}
+
+/** A verdict as a rule returns it, before `evidence-gate.ts` has decided on its procedures. */
+export interface DraftVerdict extends Omit<Verdict, 'next'> {
+  readonly next: readonly Advice[];
+  /** What its procedures rest on. Without premises, no harmful one is advised. */
   readonly premises?: readonly Premise[];
 }
 
 /** Detects one kind of problem. The result depends only on the facts. */
-export type Rule = (facts: Facts) => readonly Verdict[];
+export type Rule = (facts: Facts) => readonly DraftVerdict[];
 
 /**
  * A rule that reports a symptom, such as a member that is down. It also gets the verdicts of
  * earlier rules, and stays silent about what those already explain.
  */
-export type SymptomRule = (facts: Facts, causes: readonly Verdict[]) => readonly Verdict[];
+export type SymptomRule = (
+  facts: Facts,
+  causes: readonly DraftVerdict[],
+) => readonly DraftVerdict[];

@@ -6,6 +6,7 @@ import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
 import type { Step } from '../../../src/tools/doctor/verdict.js';
 import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
+import { undeclaredHarm } from '../../tools/doctor/harm.js';
 import { logsIn } from '../../tools/doctor/server-logs.js';
 import { HARMLESS_EVENTS } from './harmless-events.js';
 import type { Incident, Outage } from './outage.js';
@@ -31,7 +32,7 @@ const STRAY_MESSAGES = [
   'request cluster ID mismatch',
 ];
 
-/** Written apart from the gate's own patterns, and also applied to the words of a step. */
+/** Also applied to the words of a step. */
 const HARM =
   /member remove \w|force-new-cluster|snapshot restore|etcdkit salvage|\b(mv (?!renewed)|rm |kill )|\baside\b|"empty"|delete pvc/;
 
@@ -124,6 +125,7 @@ it.each([...OUTAGES, ...HARMLESS_EVENTS])(
     const source = seededRandom(SEED + 1000 * incident.name.length);
     const random = (): number => source.float();
     const all: Facts = JSON.parse(recordedText(incident.name));
+    expect(undeclaredHarm(all)).toEqual([]);
     const variants = Object.values(recordedLogs(incident.name)).map((log) =>
       Array.from({ length: LOG_VARIANTS }, () => logsIn(disturbed(log, random))),
     );
@@ -137,6 +139,7 @@ it.each([...OUTAGES, ...HARMLESS_EVENTS])(
           )
           .map((step) => `${title}: ${step.command ?? step.text}`),
       );
+      expect(undeclaredHarm(given), `seed ${seed}`).toEqual([]);
       expect(unjustified, `seed ${seed}`).toEqual([]);
     }
   },

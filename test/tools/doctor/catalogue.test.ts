@@ -3,12 +3,15 @@ import { verdictReference } from '../../../scripts/docs/verdict-reference.js';
 import { CATALOGUE, TOPICS } from '../../../src/tools/doctor/catalogue/catalogue.js';
 import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
 import { FIXTURES } from './fixtures/all.js';
+import { undeclaredHarm } from './harm.js';
 
 describe('the catalogue of verdicts', () => {
   it.each(Object.keys(CATALOGUE))('has a fixture that leads to %s', async (id) => {
     const fixture = FIXTURES[id];
     if (fixture === undefined) throw new Error(`add facts for ${id} to test/tools/doctor/fixtures`);
-    const verdicts = diagnose(await fixture());
+    const facts = await fixture();
+    const verdicts = diagnose(facts);
+    expect(undeclaredHarm(facts)).toEqual([]);
     expect(verdicts.map((verdict) => verdict.id)).toContain(id);
     expect(JSON.stringify(verdicts)).not.toMatch(/\bundefined\b|\bNaN\b|\[object /);
   });

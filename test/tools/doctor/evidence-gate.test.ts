@@ -1,10 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import { passEvidenceGate } from '../../../src/tools/doctor/evidence-gate.js';
 import type { Facts } from '../../../src/tools/doctor/facts.js';
+import { allOrNothing, asOptional, procedure } from '../../../src/tools/doctor/procedure.js';
 import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
-import { OBSERVED, type Premise, type Step } from '../../../src/tools/doctor/verdict.js';
+import {
+  type Advice,
+  type Harm,
+  OBSERVED,
+  type Premise,
+} from '../../../src/tools/doctor/verdict.js';
 import { recordedText } from '../../interop/outages/recordings.js';
 import { cluster, server } from './facts.js';
+import { onlyLogs, servingRun } from './server-logs.js';
 import { commandsOf } from './verdicts.js';
 
 const GUESS: Premise = { basis: 'assumed', claim: 'that it is so', check: { text: 'check' } };
@@ -14,46 +21,32 @@ const REPORT: Premise = {
   check: { text: 'check' },
 };
 
-function passed(step: Partial<Step>, ...premises: Premise[]): string[] {
-  const next = [{ text: 'step', ...step }, { text: 'rest' }];
+function passed(advice: Advice, ...premises: Premise[]): string[] {
+  const next = [advice, { text: 'rest' }];
   return passEvidenceGate({ id: 'data-damaged', title: '', evidence: [], next, premises }).next.map(
     ({ text }) => text,
   );
 }
 
 describe('the evidence gate', () => {
-  it.each<Partial<Step>>([
-    { command: 'etcdkit member remove a1' },
-    { command: 'mkdir /d/old && mv /d/member /d/old' },
-    { command: 'etcdkit snapshot restore b.db' },
-    { change: { setting: 'force-new-cluster', value: 'true' } },
-    { command: 'talosctl etcd remove-member a1' },
-    { command: 'etcdkit serve --join=a --replace=b' },
-    { command: 'etcd --force-new-cluster' },
-    { command: 'mv /d /d.old' },
-    { command: 'rm -rf /d' },
-    { command: 'kubectl delete pvc data' },
-    { command: 'docker volume rm data' },
-    { command: 'talosctl -n a reset' },
-    { command: 'etcdkit backup restore backups' },
-    { command: 'etcdkit salvage /d' },
-    { command: 'k3s server --cluster-reset' },
-    { action: 'empty' },
-    { harm: 'restore' },
-  ])('lets %j pass only if every premise holds', (step) => {
-    expect(passed(step, OBSERVED, { basis: 'conclusive' })).toEqual(['step', 'rest']);
-    for (const open of [GUESS, REPORT]) {
-      expect(passed(step, open)).toEqual(['check']);
-      expect(passed(step, OBSERVED, open)).toEqual(['check']);
-      expect(passed(step, open, { basis: 'conclusive' })).toEqual(['check']);
-      expect(passed({ ...step, optional: true }, open)).toEqual(['check', 'rest']);
-    }
-    expect(passed(step)).not.toContain('step');
-  });
+  it.each<Harm>(['remove', 'empty', 'restore', 'kill'])(
+    'lets a procedure that may %s pass only if every premise holds',
+    (harm) => {
+      const whole = allOrNothing({ text: 'prepare' }, procedure([harm], [{ text: 'harm' }]));
+      expect(passed(whole, OBSERVED, { basis: 'conclusive' })).toEqual(['prepare', 'harm', 'rest']);
+      for (const open of [GUESS, REPORT]) {
+        expect(passed(whole, open)).toEqual(['check', 'rest']);
+        expect(passed(whole, OBSERVED, open)).toEqual(['check', 'rest']);
+        expect(passed(whole, open, { basis: 'conclusive' })).toEqual(['check', 'rest']);
+        expect(passed(asOptional(whole), open)).toEqual(['check', 'rest']);
+      }
+      expect(passed(whole)).not.toContain('harm');
+    },
+  );
 
   it('keeps what does no harm', () => {
-    expect(passed({ command: 'kill 7' }, GUESS)).toEqual(['check', 'rest']);
-    expect(passed({ command: 'etcdkit member list' }, GUESS)).toEqual(['step', 'rest']);
+    expect(passed({ text: 'step' }, GUESS)).toEqual(['step', 'rest']);
+    expect(passed(allOrNothing({ text: 'step' }), GUESS)).toEqual(['step', 'rest']);
   });
 });
 
@@ -84,4 +77,15 @@ describe('no member is removed', () => {
     });
     expect([removes(withEmpty(true)), removes(withEmpty(false))]).toEqual([false, true]);
   });
+});
+
+it.each([
+  ['assertion failed: tx closed', []],
+  ['tocommit(9) is out of range [lastIndex(0)]', ['member remove', 'member add']],
+])('after the panic "%s", a replacement is advised whole or not at all', (panic, commands) => {
+  const stack = ['', 'goroutine 1 [running]:', 'go.etcd.io/bbolt._assert(...)'];
+  const verdicts = diagnose(onlyLogs([...servingRun(), `panic: ${panic}`, ...stack].join('\n')));
+  const advice = JSON.stringify(verdicts[0]?.next);
+  expect(advice.match(/member (add|remove)/g) ?? []).toEqual(commands);
+  expect(advice.includes('next steps')).toBe(commands.length > 0);
 });

@@ -5,7 +5,7 @@ import { stringify } from 'yaml';
 import Doctor from '../../../src/commands/doctor.js';
 import { startEtcd } from '../../../src/testing.js';
 import type { Facts } from '../../../src/tools/doctor/facts.js';
-import { rejoinSteps } from '../../../src/tools/doctor/rejoin-steps.js';
+import { rejoinProcedure } from '../../../src/tools/doctor/rejoin-steps.js';
 import type { SettingsFacts } from '../../../src/tools/doctor/start-facts.js';
 import type { Step } from '../../../src/tools/doctor/verdict.js';
 import { TestAuthority } from '../../support/certificates.js';
@@ -192,11 +192,11 @@ it('a damaged member of Compose is salvaged in place, and started by Compose', a
 
 describe('a removed member joins again', () => {
   const rejoin = (settings: SettingsFacts, peer: string) =>
-    rejoinSteps(
+    rejoinProcedure(
       cluster([server(1), server(2)], { settings: [settings] }),
       member(3, { peerUrls: [peer] }),
       undefined,
-    );
+    ).steps;
 
   it.each([
     [

@@ -1,6 +1,7 @@
 import { OTHER_FLAGS, startCommand } from '../advice.js';
 import type { MemberFacts } from '../facts.js';
 import { platformOf } from '../platform.js';
+import { procedure } from '../procedure.js';
 import { setSteps, startStep } from '../settings-advice.js';
 import { hasLeader, isExplained, listText, type Subject, subjectsOf } from '../subjects.js';
 import { OBSERVED, type Step, type SymptomRule } from '../verdict.js';
@@ -23,6 +24,20 @@ export const absentNewcomer: SymptomRule = (facts, causes) => {
   if (absent.some((each) => isExplained(each, causes)) || survivor.directory?.damage.length)
     return [];
   const urls = listText(absent.flatMap(({ peerUrls }) => peerUrls));
+  const steps: Step[] = [
+    {
+      text: `If that URL is right, start the new member there with the settings that \`member add\` printed, while ${survivor.name} runs. Otherwise take the next steps, which keep all keys`,
+      optional: true,
+    },
+    ...forceSteps(survivor, survivor.member),
+    ...(started.length > 1
+      ? [
+          {
+            text: `Then stop the others, and let them join ${survivor.name} again: the doctor prints the commands`,
+          },
+        ]
+      : []),
+  ];
   return [
     {
       id: 'member-never-started',
@@ -33,20 +48,7 @@ export const absentNewcomer: SymptomRule = (facts, causes) => {
         `the cluster has ${voters.length} voters since then, and needs ${Math.floor(voters.length / 2) + 1} of them`,
         'without a majority, `member remove` and `member update` fail too',
       ],
-      next: [
-        {
-          text: `If that URL is right, start the new member there with the settings that \`member add\` printed, while ${survivor.name} runs. Otherwise take the next steps, which keep all keys`,
-          optional: true,
-        },
-        ...forceSteps(survivor, survivor.member),
-        ...(started.length > 1
-          ? [
-              {
-                text: `Then stop the others, and let them join ${survivor.name} again: the doctor prints the commands`,
-              },
-            ]
-          : []),
-      ],
+      next: [procedure(['remove'], steps)],
     },
   ];
 };

@@ -7,7 +7,8 @@ import { addressOf } from '../../../client/endpoint.js';
 import { commandLine, initialClusterOf } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from '../facts.js';
 import { answering, nameOf } from '../member-state.js';
-import type { Step } from '../verdict.js';
+import { procedure } from '../procedure.js';
+import type { Procedure, Step } from '../verdict.js';
 
 /**
  * Whether any member could send its copy of the data to a damaged member. Learners count, because
@@ -72,18 +73,17 @@ export function restoreCommand(
 }
 
 /** Returns one member's part in restoring a whole cluster into the new directory `path`. */
-export function restoreClusterStep(
+export function restoreClusterProcedure(
   path: string,
   own: MemberFacts,
   members: readonly MemberFacts[],
-): Step {
+): Procedure {
   // A restore makes a voter of every member that it names, so learners must be added afterwards.
   if (own.isLearner) {
-    return { text: `Restore a backup on the voters, and add ${nameOf(own)} again as a learner` };
+    const text = `Restore a backup on the voters, and add ${nameOf(own)} again as a learner`;
+    return procedure(['restore'], [{ text }]);
   }
   const voters = members.filter(({ isLearner }) => !isLearner);
-  return {
-    text: `Stop all members, restore the same backup into a new directory for each, and start them with those. For ${nameOf(own)}`,
-    command: restoreCommand(path, own, voters),
-  };
+  const text = `Stop all members, restore the same backup into a new directory for each, and start them with those. For ${nameOf(own)}`;
+  return procedure(['restore'], [{ text, command: restoreCommand(path, own, voters) }]);
 }

@@ -9,7 +9,8 @@ import { humanizeBytes } from '../../../base/go-format.js';
 import type { ClientTraffic, ServerFacts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import { increase, type MetricsWindow, tailOf, total } from '../metrics.js';
-import { OBSERVED, type Rule, type Step } from '../verdict.js';
+import { procedure } from '../procedure.js';
+import { type Advice, OBSERVED, type Rule } from '../verdict.js';
 import { limitSteps } from './limit-steps.js';
 import { rangeTexts } from './space.js';
 
@@ -207,7 +208,7 @@ const PROXY =
 function clientSteps(
   { endpoint, clients }: ServerFacts,
   traffic: (client: ClientTraffic) => number,
-): readonly Step[] {
+): readonly Advice[] {
   const [busiest] = (clients ?? []).toSorted((a, b) => traffic(b) - traffic(a));
   if (busiest === undefined || traffic(busiest) === 0) {
     const port = /:(\d+)\/?$/.exec(endpoint)?.[1] ?? '2379';
@@ -228,12 +229,8 @@ function clientSteps(
     return [{ text, command: `ss -tnpi state established | grep -A 1 'pid=${process.id},'` }];
   }
   if (process !== undefined) {
-    return [
-      {
-        text: `It is the program ${process.name} on this machine, process ${process.id}. Stop it`,
-        command: `kill ${process.id}`,
-      },
-    ];
+    const text = `It is the program ${process.name} on this machine, process ${process.id}. Stop it`;
+    return [procedure(['kill'], [{ text, command: `kill ${process.id}` }])];
   }
   const port = address.slice(address.lastIndexOf(':') + 1);
   return [

@@ -7,7 +7,8 @@
 import { clusterCommand } from '../advice.js';
 import type { Facts, MemberFacts, PortFacts, ServerFacts } from '../facts.js';
 import { answering, isDown, nameOf } from '../member-state.js';
-import { rejoinSteps } from '../rejoin-steps.js';
+import { allOrNothing, procedure } from '../procedure.js';
+import { rejoinProcedure } from '../rejoin-steps.js';
 import {
   forEachSubject,
   hasLeader,
@@ -18,8 +19,8 @@ import {
   subjectsOf,
 } from '../subjects.js';
 import { shareAddress } from '../urls.js';
-import { OBSERVED, type Rule, type Step, type Verdict } from '../verdict.js';
-import { replacementSteps } from './recovery.js';
+import { type DraftVerdict, OBSERVED, type Rule, type Step } from '../verdict.js';
+import { replacementProcedure } from './recovery.js';
 
 /** Reports members and endpoints that belong to another cluster than most of those that run. */
 export const otherClusters: Rule = (facts) => {
@@ -114,8 +115,10 @@ const memberOfOtherCluster: SubjectRule = (subject, facts) => {
         ...othersText(facts, subject),
       ],
       next: [
-        ...(hasOwnWrites ? [wholeRestore] : []),
-        ...replacementSteps(facts, member, directory),
+        allOrNothing(
+          ...(hasOwnWrites ? [procedure(['restore'], [wholeRestore])] : []),
+          replacementProcedure(facts, member, directory),
+        ),
       ],
     },
   ];
@@ -185,7 +188,11 @@ function signTexts(
  * Returns the verdict for endpoints that the user has named, and that serve another cluster without
  * being at the address of any member.
  */
-function foreignEndpoints(facts: Facts, first: ServerFacts, all: readonly ServerFacts[]): Verdict {
+function foreignEndpoints(
+  facts: Facts,
+  first: ServerFacts,
+  all: readonly ServerFacts[],
+): DraftVerdict {
   const self = selfOf(first);
   const twin = answering(facts).find(({ memberId }) => memberId === self?.id);
   if (twin !== undefined) return clonedMember(facts, twin, all);
@@ -195,29 +202,38 @@ function foreignEndpoints(facts: Facts, first: ServerFacts, all: readonly Server
   // up.
   const mayJoin = self !== undefined && first.stranger?.members.length === 1 && hasLeader(facts);
   const leave = `If ${endpoints} ${all.length === 1 ? 'is' : 'are'} meant to be separate, leave ${all.length === 1 ? 'it' : 'them'} out of the endpoints, here and in all clients`;
-  const join = mayJoin ? rejoinSteps(facts, { ...self, id: '' }, directory) : [];
+  const advice = mayJoin
+    ? allOrNothing(
+        {
+          text: `${leave}. Otherwise let one after the other join. ${self.name} then gets the keys of the cluster, and its own stay only in its old data`,
+          optional: true,
+        },
+        rejoinProcedure(facts, { ...self, id: '' }, directory),
+      )
+    : procedure(
+        ['restore'],
+        [
+          {
+            text: `${leave}. Otherwise save a snapshot of each, and restore the one to keep on all members`,
+          },
+        ],
+      );
   return {
     id: 'other-cluster',
     premises: [OBSERVED],
     members: all.flatMap((server) => selfOf(server)?.name ?? []),
     title: 'The endpoints serve different clusters, so clients see other keys at each',
     evidence: [examinedClusterText(facts), ...all.map(strangerText)],
-    next: [
-      mayJoin
-        ? {
-            text: `${leave}. Otherwise let one after the other join. ${self.name} then gets the keys of the cluster, and its own stay only in its old data`,
-            optional: true,
-          }
-        : {
-            text: `${leave}. Otherwise save a snapshot of each, and restore the one to keep on all members`,
-          },
-      ...join,
-    ],
+    next: [advice],
   };
 }
 
 /** Returns the verdict for separate clusters whose members have the same id. */
-function clonedMember(facts: Facts, twin: ServerFacts, clones: readonly ServerFacts[]): Verdict {
+function clonedMember(
+  facts: Facts,
+  twin: ServerFacts,
+  clones: readonly ServerFacts[],
+): DraftVerdict {
   return {
     id: 'other-cluster',
     premises: [OBSERVED],
@@ -239,11 +255,16 @@ function clonedMember(facts: Facts, twin: ServerFacts, clones: readonly ServerFa
         text: 'Compare them, and choose the one to keep',
         command: 'etcdkit diff copy-1.db copy-2.db',
       },
-      {
-        text: 'Stop all members. Restore that snapshot on each, with its own name and peer URL and the same list of all members, and start them on the new directories',
-        command:
-          'etcdkit snapshot restore CHOSEN.db --data-dir=NEW_DATA_DIR --name=NAME --initial-advertise-peer-urls=PEER_URL --initial-cluster=NAME=PEER_URL,...',
-      },
+      procedure(
+        ['restore'],
+        [
+          {
+            text: 'Stop all members. Restore that snapshot on each, with its own name and peer URL and the same list of all members, and start them on the new directories',
+            command:
+              'etcdkit snapshot restore CHOSEN.db --data-dir=NEW_DATA_DIR --name=NAME --initial-advertise-peer-urls=PEER_URL --initial-cluster=NAME=PEER_URL,...',
+          },
+        ],
+      ),
     ],
   };
 }
@@ -269,7 +290,7 @@ export const copiedDirectory: SubjectRule = (subject, facts) => {
       evidence: [
         `${impostor?.endpoint ?? directory?.path} is the member ${original.id}, which belongs at ${original.peerUrls.join()}; ${name} is ${member.id}`,
       ],
-      next: replacementSteps(usable, member, directory),
+      next: [replacementProcedure(usable, member, directory)],
     },
   ];
 };
@@ -304,7 +325,12 @@ export const restoredAlone: SubjectRule = (subject, facts) => {
           : `${name} has run in the cluster, but at ${port?.url} it knows of no member that has ever run`,
         ...othersText(facts, subject),
       ],
-      next: [{ text, optional: true }, ...replacementSteps(facts, member, directory)],
+      next: [
+        allOrNothing(
+          procedure(['restore'], [{ text, optional: true }]),
+          replacementProcedure(facts, member, directory),
+        ),
+      ],
     },
   ];
 };

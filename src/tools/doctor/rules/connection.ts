@@ -7,9 +7,16 @@ import { addressOf } from '../../../client/endpoint.js';
 import { clusterCommand, commandLine } from '../advice.js';
 import type { Facts, PortFacts, ServerFacts } from '../facts.js';
 import { answering, isDown, isSilent } from '../member-state.js';
+import { procedure } from '../procedure.js';
 import { hasLeader, isExplained, portsAt, type Subject, subjectsOf } from '../subjects.js';
 import { receives, shareAddress } from '../urls.js';
-import { OBSERVED, type Step, type SymptomRule, type Verdict } from '../verdict.js';
+import {
+  type DraftVerdict,
+  OBSERVED,
+  type Procedure,
+  type Step,
+  type SymptomRule,
+} from '../verdict.js';
 import { hasExpired } from './certificates.js';
 import { checkedTexts, firstStartSteps, moreEvidenceSteps } from './unexplained.js';
 
@@ -20,8 +27,8 @@ export const connection: SymptomRule = (facts, causes) =>
 function verdictOnEndpoint(
   facts: Facts,
   server: ServerFacts,
-  causes: readonly Verdict[],
-): Verdict | undefined {
+  causes: readonly DraftVerdict[],
+): DraftVerdict | undefined {
   const { failure, memberId, isRepairing, stranger } = server;
   // Repairs, other clusters and expired certificates have rules of their own.
   if (failure === undefined || isRepairing || stranger || hasExpired(server)) return undefined;
@@ -84,17 +91,20 @@ function portOf(endpoint: string): string | undefined {
 const NEEDS_LOGIN = /user name is empty|permission denied/;
 const WRONG_LOGIN = /invalid user ID or password/;
 
-const FORGOTTEN_PASSWORD: readonly Step[] = [
-  {
-    text: 'Check the name and the password. If that of root is forgotten, stop the members, and restore the database of one on all with authentication turned off, which keeps keys, users and roles',
-    command:
-      'etcdkit snapshot restore DATA_DIR --skip-hash-check --disable-auth --data-dir=NEW_DATA_DIR',
-    optional: true,
-  },
-];
+const FORGOTTEN_PASSWORD: Procedure = procedure(
+  ['restore'],
+  [
+    {
+      text: 'Check the name and the password. If that of root is forgotten, stop the members, and restore the database of one on all with authentication turned off, which keeps keys, users and roles',
+      command:
+        'etcdkit snapshot restore DATA_DIR --skip-hash-check --disable-auth --data-dir=NEW_DATA_DIR',
+      optional: true,
+    },
+  ],
+);
 
 /** Returns the verdict for an endpoint that did not tell its status, by how the attempt failed. */
-function noAnswer(facts: Facts, server: ServerFacts, subject: Subject | undefined): Verdict {
+function noAnswer(facts: Facts, server: ServerFacts, subject: Subject | undefined): DraftVerdict {
   const { endpoint, failure } = server;
   const problem = failure?.problem ?? 'no answer';
   if (failure?.layer === 'call') return refusedCall(facts, endpoint, problem);
@@ -105,7 +115,7 @@ function noAnswer(facts: Facts, server: ServerFacts, subject: Subject | undefine
     failure?.layer === 'tcp' &&
     !isSilent(server) &&
     (subject?.condition ?? 'stopped') === 'stopped';
-  const verdict: Verdict = {
+  const verdict: DraftVerdict = {
     id: 'no-answer',
     title: `${endpoint} does not answer: ${problem}`,
     evidence: [
@@ -134,7 +144,7 @@ function noAnswer(facts: Facts, server: ServerFacts, subject: Subject | undefine
 }
 
 /** Returns the verdict for a server that accepts the connection, but refuses the Status call. */
-function refusedCall(facts: Facts, endpoint: string, problem: string): Verdict {
+function refusedCall(facts: Facts, endpoint: string, problem: string): DraftVerdict {
   const verdict = {
     id: 'refused' as const,
     premises: [OBSERVED],
@@ -146,10 +156,10 @@ function refusedCall(facts: Facts, endpoint: string, problem: string): Verdict {
     const command = commandLine(['etcdkit', 'doctor', endpoint, ...flags, '--user=root']);
     return { ...verdict, next: [{ text: 'Log in as root', command }] };
   }
-  return { ...verdict, next: WRONG_LOGIN.test(problem) ? FORGOTTEN_PASSWORD : [] };
+  return { ...verdict, next: WRONG_LOGIN.test(problem) ? [FORGOTTEN_PASSWORD] : [] };
 }
 
-function otherProgram(endpoint: string, { process, detail }: PortFacts): Verdict {
+function otherProgram(endpoint: string, { process, detail }: PortFacts): DraftVerdict {
   return {
     id: 'no-answer',
     title: `${endpoint} is not etcd: another program answers there, as ${detail}`,
@@ -191,7 +201,7 @@ function silentSteps(
  * Returns the verdict for an endpoint that belongs to no member. The endpoint may be the address of
  * a removed member: such a member stops running, and the cluster forgets its address.
  */
-function notAMember(facts: Facts, { endpoint, failure }: ServerFacts): Verdict {
+function notAMember(facts: Facts, { endpoint, failure }: ServerFacts): DraftVerdict {
   const host = /^(.*):\d+/.exec(addressOf(endpoint))?.[1] ?? 'HOST';
   const urls = facts.members.flatMap(({ clientUrls }) => clientUrls);
   const [peer = 'http://HOST:2380'] = facts.members.flatMap(({ peerUrls }) => peerUrls);

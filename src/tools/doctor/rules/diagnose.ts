@@ -7,7 +7,7 @@
 import { passEvidenceGate } from '../evidence-gate.js';
 import type { Facts } from '../facts.js';
 import { forEachSubject, isExplained, subjectsOf } from '../subjects.js';
-import type { Rule, SymptomRule, Verdict } from '../verdict.js';
+import type { DraftVerdict, Rule, SymptomRule, Verdict } from '../verdict.js';
 import { absentNewcomer } from './absent-newcomer.js';
 import { wrongClientAddress, wrongPeerAddress } from './addresses.js';
 import { expiredCertificates, expiringCertificates } from './certificates.js';
@@ -105,6 +105,12 @@ const OTHER_RULES: readonly SymptomRule[] = [
 
 /** Returns the causes of trouble, the most important one first. */
 export function diagnose(facts: Facts): readonly Verdict[] {
+  const verdicts = draftVerdicts(facts);
+  return (verdicts.length > 0 ? verdicts : incomplete(facts)).map(passEvidenceGate);
+}
+
+/** Returns what the rules find, with all the procedures that they propose. */
+export function draftVerdicts(facts: Facts): readonly DraftVerdict[] {
   const memberCauses = [...LOCAL_CAUSES.flatMap((rule) => rule(facts)), ...clusterCauses(facts)];
   const directoryCauses = [...removedMembers(facts), ...damagedDirectories(facts)];
   // These two name a cause only for members that nothing has explained so far.
@@ -120,17 +126,16 @@ export function diagnose(facts: Facts): readonly Verdict[] {
   const hasUnexplainedStop = subjectsOf(facts).some(
     (each) => each.condition === 'stopped' && !isExplained(each, causes),
   );
-  const verdicts = [
+  return [
     ...memberCauses.map((verdict) => withLogLine(facts, verdict)),
     ...(hasUnexplainedStop ? [...absences, ...directoryCauses] : [...directoryCauses, ...absences]),
     ...OTHER_RULES.flatMap((rule) => rule(facts, [...causes, ...absences])),
   ];
-  return verdicts.length > 0 ? verdicts.map(passEvidenceGate) : incomplete(facts);
 }
 
 /** Returns the first verdict of {@link CLUSTER_CAUSES} about each member. */
-function clusterCauses(facts: Facts): readonly Verdict[] {
-  const found: Verdict[] = [];
+function clusterCauses(facts: Facts): readonly DraftVerdict[] {
+  const found: DraftVerdict[] = [];
   for (const verdict of CLUSTER_CAUSES.flatMap((rule) => rule(facts))) {
     const [name = ''] = verdict.members ?? [];
     if (!isExplained({ name }, found)) found.push(verdict);

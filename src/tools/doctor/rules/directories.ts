@@ -9,9 +9,10 @@ import { shellWord } from '../../../base/shell-word.js';
 import { besideOf, commandLine, salvageCommand } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { answering, isDown, isReplaced, nameOf } from '../member-state.js';
-import { rejoinSteps } from '../rejoin-steps.js';
+import { procedure } from '../procedure.js';
+import { rejoinProcedure } from '../rejoin-steps.js';
 import { subjectsOf } from '../subjects.js';
-import { OBSERVED, type Rule, type Verdict } from '../verdict.js';
+import { type DraftVerdict, OBSERVED, type Rule } from '../verdict.js';
 import { oldDamage, recovery, salvageable } from './recovery.js';
 
 /** Size of a log segment file. etcd preallocates each segment. */
@@ -34,7 +35,7 @@ export const removedMembers: Rule = (facts) =>
             ? `its database lists the member ${memberId} as removed`
             : `the cluster has no member ${memberId}`,
         ],
-        next: rejoinSteps(facts, member, self === undefined ? undefined : directory),
+        next: [rejoinProcedure(facts, member, self === undefined ? undefined : directory)],
       };
     });
 
@@ -69,7 +70,7 @@ export const damagedDirectories: Rule = (facts) =>
       ),
     );
 
-function twoDatabases(path: string, reason: string): Verdict {
+function twoDatabases(path: string, reason: string): DraftVerdict {
   const files = ['db', 'db.lmdb'].map((name) => shellWord(`${path}/member/snap/${name}`));
   return {
     id: 'two-databases',
@@ -87,7 +88,7 @@ function twoDatabases(path: string, reason: string): Verdict {
 }
 
 /** Reports the gravest fault of the data in a directory, if it has any. */
-function faultOfData(facts: Facts, directory: DirectoryFacts): readonly Verdict[] {
+function faultOfData(facts: Facts, directory: DirectoryFacts): readonly DraftVerdict[] {
   const { path, damage, differences = [] } = directory;
   if (directory.undecidedDatabases) return [twoDatabases(path, directory.undecidedDatabases)];
   if (damage.length > 0) {
@@ -113,7 +114,7 @@ function faultOfData(facts: Facts, directory: DirectoryFacts): readonly Verdict[
           `it has run in its cluster, but the log in ${path} has no entry from a leader`,
           'it has forgotten its votes, and etcd stops with "tocommit is out of range"',
         ],
-        next: rejoinSteps({ ...facts, members }, emptied, directory),
+        next: [rejoinProcedure({ ...facts, members }, emptied, directory)],
       },
     ];
   }
@@ -122,7 +123,7 @@ function faultOfData(facts: Facts, directory: DirectoryFacts): readonly Verdict[
 }
 
 /** Reports files that the member cannot open, as after it was started once as root. */
-function wrongOwner({ path, place }: DirectoryFacts): readonly Verdict[] {
+function wrongOwner({ path, place }: DirectoryFacts): readonly DraftVerdict[] {
   if (!place?.isOwnerCertain || place.foreignFiles.length === 0) return [];
   const { user, foreignFiles } = place;
   const text = 'Unless the member runs as root, give them to that user and start it again';
@@ -137,7 +138,7 @@ function wrongOwner({ path, place }: DirectoryFacts): readonly Verdict[] {
 }
 
 /** Reports a disk that has no room for another segment of the log. */
-function fullDisk({ path, freeBytes }: DirectoryFacts): readonly Verdict[] {
+function fullDisk({ path, freeBytes }: DirectoryFacts): readonly DraftVerdict[] {
   if (freeBytes === undefined || freeBytes >= SEGMENT_BYTES) return [];
   const command = commandLine(['du', '-xh', '--max-depth=2', path]);
   return [
@@ -155,7 +156,7 @@ function fullDisk({ path, freeBytes }: DirectoryFacts): readonly Verdict[] {
 /**
  * Returns the field `members` for a verdict about a directory: the name of the member that owns it.
  */
-function ownerIn(facts: Facts, directory: DirectoryFacts): Pick<Verdict, 'members'> {
+function ownerIn(facts: Facts, directory: DirectoryFacts): Pick<DraftVerdict, 'members'> {
   const owner = subjectsOf(facts).find((each) => each.directory === directory);
   return owner === undefined ? {} : { members: [owner.name] };
 }
@@ -188,7 +189,11 @@ export function emptiedMember(facts: Facts, directory: DirectoryFacts): MemberFa
  * of the members have directories that are neither damaged nor suspected of wrong keys, the advice
  * is to replace this member. Otherwise `salvage` must decide key by key.
  */
-function divergence(facts: Facts, directory: DirectoryFacts, evidence: readonly string[]): Verdict {
+function divergence(
+  facts: Facts,
+  directory: DirectoryFacts,
+  evidence: readonly string[],
+): DraftVerdict {
   const { path, self } = directory;
   const all = salvageable(facts, directory);
   const undisputed = all.filter(
@@ -198,8 +203,13 @@ function divergence(facts: Facts, directory: DirectoryFacts, evidence: readonly 
     'Stop all members, and build a cluster of one from them. This lists the keys in doubt';
   const next =
     self !== undefined && 2 * undisputed.length > directory.members.length
-      ? [{ text: 'Start the other members' }, ...rejoinSteps(facts, self, directory)]
-      : [{ text, command: salvageCommand(all, besideOf(all[0]?.path ?? path, 'new')) }];
+      ? [{ text: 'Start the other members' }, rejoinProcedure(facts, self, directory)]
+      : [
+          procedure(
+            ['restore'],
+            [{ text, command: salvageCommand(all, besideOf(all[0]?.path ?? path, 'new')) }],
+          ),
+        ];
   return {
     id: 'data-differs',
     premises: [OBSERVED],

@@ -6,9 +6,10 @@ import type { Facts } from '../facts.js';
 import type { ProcessError } from '../log-messages.js';
 import type { Failure } from '../log-state.js';
 import { knownMembers } from '../member-settings.js';
+import { allOrNothing } from '../procedure.js';
 import { removeStep, setSteps, startStep } from '../settings-advice.js';
 import { urlParts } from '../urls.js';
-import type { Step } from '../verdict.js';
+import type { Advice, Step } from '../verdict.js';
 import type { Author } from './log/authors.js';
 import { replaceMember } from './logged-data-loss.js';
 import { SAME_LIST } from './start-settings.js';
@@ -17,7 +18,7 @@ export interface Meaning {
   readonly id: VerdictId;
   readonly problem: string;
   /** A text is one step, after which the member is started. */
-  readonly remedy: string | ((author: Author, facts: Facts, failure: Failure) => readonly Step[]);
+  readonly remedy: string | ((author: Author, facts: Facts, failure: Failure) => readonly Advice[]);
 }
 
 function meaning(id: VerdictId, problem: string, remedy: Meaning['remedy']): Meaning {
@@ -251,8 +252,8 @@ function listMembers(author: Author, facts: Facts): readonly Step[] {
   ];
 }
 
-function replaceEmptyMember(author: Author, facts: Facts, failure: Failure): readonly Step[] {
+function replaceEmptyMember(author: Author, facts: Facts, failure: Failure): readonly Advice[] {
   const text =
     'If its data is only elsewhere, as on a volume that is not mounted, put that in place instead of the next steps';
-  return [{ text, optional: true }, ...replaceMember(author, facts, failure)];
+  return [allOrNothing({ text, optional: true }, ...replaceMember(author, facts, failure))];
 }

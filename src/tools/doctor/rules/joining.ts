@@ -9,7 +9,8 @@ import type { Facts, MemberFacts } from '../facts.js';
 import { failureOf } from '../log-state.js';
 import { knownMembers } from '../member-settings.js';
 import { nameOf } from '../member-state.js';
-import { rejoinSteps } from '../rejoin-steps.js';
+import { allOrNothing } from '../procedure.js';
+import { rejoinProcedure } from '../rejoin-steps.js';
 import { initialCluster, settingOf, settingText, textOf, urlsOf } from '../settings.js';
 import { setSteps, startStep } from '../settings-advice.js';
 import type { SettingsFacts } from '../start-facts.js';
@@ -24,9 +25,15 @@ import {
   subjectsOf,
 } from '../subjects.js';
 import { isSameUrl, shareAddress } from '../urls.js';
-import { OBSERVED, type Premise, type Step, type SymptomRule, type Verdict } from '../verdict.js';
+import {
+  type DraftVerdict,
+  OBSERVED,
+  type Premise,
+  type Step,
+  type SymptomRule,
+} from '../verdict.js';
 import { examineStep } from './log/authors.js';
-import { replacementSteps } from './recovery.js';
+import { replacementProcedure } from './recovery.js';
 
 /** Reports why a member without data does not join the members that run. */
 export const failedJoin: SubjectRule = (subject, facts) => {
@@ -60,11 +67,13 @@ export const failedJoin: SubjectRule = (subject, facts) => {
         ...othersText(facts, subject),
       ],
       next: [
-        {
-          text: `If its data is only elsewhere, as on a disk that is not mounted, put that at ${directory.path} instead of the next steps`,
-          optional: true,
-        },
-        ...replacementSteps(facts, member, directory),
+        allOrNothing(
+          {
+            text: `If its data is only elsewhere, as on a disk that is not mounted, put that at ${directory.path} instead of the next steps`,
+            optional: true,
+          },
+          replacementProcedure(facts, member, directory),
+        ),
       ],
     },
   ];
@@ -96,7 +105,11 @@ function usesDirectory({ name, settings, directory, log }: Subject, facts: Facts
  * one added member is waiting to start, and the server's settings do not know that member's URL,
  * the user probably made a typing error in `member add`.
  */
-function notAdded(subject: Subject, settings: SettingsFacts, facts: Facts): readonly Verdict[] {
+function notAdded(
+  subject: Subject,
+  settings: SettingsFacts,
+  facts: Facts,
+): readonly DraftVerdict[] {
   const { name, peerUrls, directory } = subject;
   if (peerUrls.length === 0) return [];
   const members = knownMembers(facts);
@@ -133,7 +146,7 @@ function notAdded(subject: Subject, settings: SettingsFacts, facts: Facts): read
       premises: [OBSERVED],
       title: `${name} cannot join: the cluster has no member at ${peerUrls.join()}, so it must be added first`,
       evidence,
-      next: rejoinSteps(facts, member, directory),
+      next: [rejoinProcedure(facts, member, directory)],
     },
   ];
 }
@@ -159,7 +172,7 @@ function wrongMembers(
   own: MemberFacts,
   settings: SettingsFacts,
   facts: Facts,
-): readonly Verdict[] {
+): readonly DraftVerdict[] {
   const [listing, state] = ['initial-cluster', 'initial-cluster-state'].map((each) =>
     settingOf(settings, each),
   );
@@ -217,7 +230,11 @@ function wrongMembers(
 /**
  * Reports a member with `--initial-cluster-state=existing` when none of the other members answers.
  */
-function nobodyToJoin(subject: Subject, settings: SettingsFacts, facts: Facts): readonly Verdict[] {
+function nobodyToJoin(
+  subject: Subject,
+  settings: SettingsFacts,
+  facts: Facts,
+): readonly DraftVerdict[] {
   const state = settingOf(settings, 'initial-cluster-state');
   if (state?.value !== 'existing') return [];
   const own = urlsOf(settings, 'initial-advertise-peer-urls');

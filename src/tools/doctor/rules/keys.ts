@@ -6,8 +6,9 @@
 import { clusterCommand } from '../advice.js';
 import type { Facts, HashFacts } from '../facts.js';
 import { answering, nameOf } from '../member-state.js';
-import { rejoinSteps } from '../rejoin-steps.js';
-import { OBSERVED, type Premise, type Rule, type Verdict } from '../verdict.js';
+import { allOrNothing } from '../procedure.js';
+import { rejoinProcedure } from '../rejoin-steps.js';
+import { OBSERVED, type Premise, type Procedure, type Rule } from '../verdict.js';
 import { mismatchedServers } from './mismatched-database.js';
 
 /** Reports members whose keys differ from the other members' keys. */
@@ -38,7 +39,7 @@ export const differentKeys: Rule = (facts) => {
         ),
         ...(hasAlarm ? ['the alarm CORRUPT is active, so the cluster refuses writes'] : []),
       ],
-      next: steps(facts, deviating, hasAlarm),
+      next: [remedy(facts, deviating, hasAlarm)],
     },
   ];
 };
@@ -69,7 +70,8 @@ function majorityPremise(facts: Facts, deviating: readonly string[]): Premise {
   };
 }
 
-function steps(facts: Facts, deviating: readonly string[], hasAlarm: boolean): Verdict['next'] {
+/** The alarm protects the keys, so it is disarmed only if the wrong members are replaced. */
+function remedy(facts: Facts, deviating: readonly string[], hasAlarm: boolean): Procedure {
   const members = facts.members.filter(({ id }) => deviating.includes(id));
   const disarm = {
     text: 'When all members have the same hash, let the cluster accept writes again',
@@ -79,11 +81,11 @@ function steps(facts: Facts, deviating: readonly string[], hasAlarm: boolean): V
     text: 'Compare the members',
     command: clusterCommand(facts, ['endpoint', 'hashkv', '--cluster']),
   };
-  return [
-    ...members.flatMap((member) => rejoinSteps(facts, member, undefined, deviating)),
+  return allOrNothing(
+    ...members.map((member) => rejoinProcedure(facts, member, undefined, deviating)),
     ...(members.length === 0 ? [compare] : []),
     ...(hasAlarm ? [disarm] : []),
-  ];
+  );
 }
 
 /**

@@ -2,11 +2,12 @@
 
 import type { Facts, MemberFacts } from '../facts.js';
 import { type Failure, ownPeerUrls, peersOf } from '../log-state.js';
-import { rejoinSteps } from '../rejoin-steps.js';
+import { allOrNothing, asOptional } from '../procedure.js';
+import { rejoinProcedure } from '../rejoin-steps.js';
 import { listText } from '../subjects.js';
-import type { Premise, Step } from '../verdict.js';
+import type { Advice, Premise } from '../verdict.js';
 import { type Author, examineStep, healthCommand } from './log/authors.js';
-import { replacementSteps } from './recovery.js';
+import { replacementProcedure } from './recovery.js';
 
 const DAMAGE: readonly Failure['kind'][] = [
   'damaged',
@@ -15,24 +16,22 @@ const DAMAGE: readonly Failure['kind'][] = [
   'database-crash',
 ];
 
-export function replaceMember(author: Author, facts: Facts, failure: Failure): readonly Step[] {
+export function replaceMember(author: Author, facts: Facts, failure: Failure): readonly Advice[] {
   const { member, directory, name, log } = author;
   const peerUrls = author.peerUrls.length > 0 ? author.peerUrls : ownPeerUrls(log);
   if (facts.clusterId === undefined) return replaceFromLog(author, facts, failure);
-  if (member !== undefined) return replacementSteps(facts, member, directory);
+  if (member !== undefined) return [replacementProcedure(facts, member, directory)];
   if (peerUrls.length === 0) return [examineStep(author, facts)];
-  return rejoinSteps(
-    facts,
-    { id: '', name, peerUrls, clientUrls: [], isLearner: false },
-    directory,
-  );
+  return [
+    rejoinProcedure(facts, { id: '', name, peerUrls, clientUrls: [], isLearner: false }, directory),
+  ];
 }
 
 /**
  * No running member was reached. The steps are right only if the others have quorum and the log is
  * not outdated, so they follow the check of that, and are optional.
  */
-function replaceFromLog(author: Author, facts: Facts, { kind }: Failure): readonly Step[] {
+function replaceFromLog(author: Author, facts: Facts, { kind }: Failure): readonly Advice[] {
   const { name, log, directory } = author;
   const peers = peersOf(log);
   const examine = examineStep(author, facts);
@@ -56,19 +55,19 @@ function replaceFromLog(author: Author, facts: Facts, { kind }: Failure): readon
     members: isRemoved ? others : [...others, own],
     connectionFlags: ['--endpoints=OTHER_MEMBERS', ...facts.connectionFlags],
   };
-  const conditional: Step[] = [
+  const conditional = allOrNothing(
     {
       text: `Only if both are so, ${isRemoved ? `add ${name} again` : `replace ${name}`} with the next steps`,
     },
-    ...rejoinSteps(reported, own, directory),
+    rejoinProcedure(reported, own, directory),
     { ...examine, text: `If there is no quorum, delete nothing. ${examine.text}` },
-  ];
+  );
   return [
     {
       text: `First check that ${name} is still down, and that there is quorum with ${listText(peers.map((peer) => peer.name))}, which its server log cannot show`,
       command: healthCommand(author, facts),
     },
-    ...conditional.map((step): Step => ({ ...step, optional: true })),
+    asOptional(conditional),
   ];
 }
 

@@ -7,7 +7,7 @@ import { eventText, type Failure, failureOf, loggedUrls, startTexts } from '../l
 import { setSteps, startStep } from '../settings-advice.js';
 import { othersText } from '../subjects.js';
 import { shareAddress, urlParts } from '../urls.js';
-import type { Rule, Verdict } from '../verdict.js';
+import type { DraftVerdict, Rule } from '../verdict.js';
 import { FAILURE_MEANINGS, flagIn, type Meaning, portIn } from './failure-meanings.js';
 import { type Author, currentAuthors } from './log/authors.js';
 import { premiseOf, replaceMember } from './logged-data-loss.js';
@@ -23,7 +23,7 @@ export const loggedFailures: Rule = (facts) =>
       : verdictOf(failure, author, facts);
   });
 
-function verdictOf(failure: Failure, author: Author, facts: Facts): Verdict {
+function verdictOf(failure: Failure, author: Author, facts: Facts): DraftVerdict {
   const { name, log } = author;
   const { id, problem, remedy } =
     changedDirectory(failure, log) ?? refusedJoin(failure, log) ?? FAILURE_MEANINGS[failure.kind];

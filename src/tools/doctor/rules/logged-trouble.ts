@@ -8,7 +8,7 @@ import type { LogEvent } from '../log-facts.js';
 import { isConnectionError, isProcessError } from '../log-messages.js';
 import { eventText, failureOf, outgoingErrors } from '../log-state.js';
 import { isExplained } from '../subjects.js';
-import type { SymptomRule, Verdict } from '../verdict.js';
+import type { DraftVerdict, SymptomRule } from '../verdict.js';
 import { FAILURE_MEANINGS } from './failure-meanings.js';
 import { loggedAbsences } from './log/absences.js';
 import { loggedAlarms } from './log/alarms.js';
@@ -38,7 +38,7 @@ const RULES: readonly SymptomRule[] = [
 
 export const loggedTrouble: SymptomRule = (facts, causes) => {
   if (!facts.logs?.length) return [];
-  const found: Verdict[] = [];
+  const found: DraftVerdict[] = [];
   for (const rule of RULES) {
     for (const verdict of rule(facts, [...causes, ...found])) {
       const [name = ''] = verdict.members ?? [];
@@ -49,7 +49,7 @@ export const loggedTrouble: SymptomRule = (facts, causes) => {
 };
 
 /** Adds the line of a member's log that confirms a verdict which other evidence has led to. */
-export function withLogLine(facts: Facts, verdict: Verdict): Verdict {
+export function withLogLine(facts: Facts, verdict: DraftVerdict): DraftVerdict {
   const event = authorsIn(facts)
     .filter((author) => isExplained(author, [verdict]))
     .flatMap(({ log }) => [failureOf(log) ?? [], outgoingErrors(log)].flat())
@@ -59,7 +59,7 @@ export function withLogLine(facts: Facts, verdict: Verdict): Verdict {
   return { ...verdict, evidence: [...verdict.evidence, eventText(event)] };
 }
 
-function verdictIdOf({ kind }: LogEvent): Verdict['id'] | undefined {
+function verdictIdOf({ kind }: LogEvent): DraftVerdict['id'] | undefined {
   if (isProcessError(kind)) return FAILURE_MEANINGS[kind].id;
   return isConnectionError(kind) ? CONNECTION_MEANINGS[kind]?.id : undefined;
 }

@@ -10,6 +10,7 @@ import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { answering, isDown, isSilent, successorOf } from '../member-state.js';
 import { total } from '../metrics.js';
 import { platformOf } from '../platform.js';
+import { asOptional, procedure } from '../procedure.js';
 import { startStep } from '../settings-advice.js';
 import {
   hasLeader,
@@ -20,7 +21,13 @@ import {
   type Subject,
   subjectsOf,
 } from '../subjects.js';
-import { OBSERVED, type Step, type SymptomRule, type Verdict } from '../verdict.js';
+import {
+  type DraftVerdict,
+  OBSERVED,
+  type Procedure,
+  type Step,
+  type SymptomRule,
+} from '../verdict.js';
 import { emptiedMember, isRemoved } from './directories.js';
 import { checkedTexts, firstStartSteps, moreEvidenceSteps, rollbackSteps } from './unexplained.js';
 
@@ -117,7 +124,7 @@ function cannotStart(facts: Facts, directory: DirectoryFacts): boolean {
 /**
  * Returns the verdict for a cluster in which too few voters run, with the steps that start enough.
  */
-function withoutMajority(facts: Facts, causes: readonly Verdict[]): Verdict {
+function withoutMajority(facts: Facts, causes: readonly DraftVerdict[]): DraftVerdict {
   const { voters, running, needed } = voting(facts);
   const down = voters.filter((each) => !running.includes(each));
   const unexplained = down.filter((each) => !isExplained(each, causes));
@@ -201,7 +208,7 @@ function startSteps(facts: Facts, subject: Member): readonly Step[] {
  * Returns the verdict for a voter that is down while the majority works.
  * @param spare how many more members may fail before the majority is lost
  */
-function memberDown(facts: Facts, subject: Member, spare: number): Verdict {
+function memberDown(facts: Facts, subject: Member, spare: number): DraftVerdict {
   const { name, member, log, directory } = subject;
   const server = facts.servers.find(({ memberId }) => memberId === member.id);
   const margin =
@@ -236,7 +243,7 @@ function memberDown(facts: Facts, subject: Member, spare: number): Verdict {
       next: [
         ...startSteps(facts, subject),
         ...moreEvidenceSteps(facts, subject),
-        { ...removal(facts, member), text, optional: true },
+        asOptional(removal(facts, member, text)),
       ],
     };
   }
@@ -261,17 +268,21 @@ function memberDown(facts: Facts, subject: Member, spare: number): Verdict {
   };
 }
 
-function removal(facts: Facts, { id }: MemberFacts): Pick<Step, 'command'> {
-  return { command: clusterCommand(facts, ['member', 'remove', id]) };
+function removal(facts: Facts, { id }: MemberFacts, text: string): Procedure {
+  return procedure(
+    ['remove'],
+    [{ command: clusterCommand(facts, ['member', 'remove', id]), text }],
+  );
 }
 
-function learnerDown(facts: Facts, subject: Member): Verdict {
+function learnerDown(facts: Facts, subject: Member): DraftVerdict {
   const { name, member } = subject;
   const isNew = isUnstarted(member);
-  const remove = {
-    ...removal(facts, member),
-    text: 'If its machine is gone, remove it. No data and no vote is lost',
-  };
+  const remove = removal(
+    facts,
+    member,
+    'If its machine is gone, remove it. No data and no vote is lost',
+  );
   return {
     id: 'member-down',
     premises: [OBSERVED],
@@ -287,11 +298,7 @@ function learnerDown(facts: Facts, subject: Member): Verdict {
           remove,
           ...(subject.settings ? moreEvidenceSteps(facts, subject) : []),
         ]
-      : [
-          ...firstStartSteps(subject),
-          ...moreEvidenceSteps(facts, subject),
-          { ...remove, optional: true },
-        ],
+      : [...firstStartSteps(subject), ...moreEvidenceSteps(facts, subject), asOptional(remove)],
   };
 }
 
@@ -316,7 +323,7 @@ function downText(facts: Facts, { name, member }: Member): string {
  * Returns the verdict for members that run without a leader, for no reason that was found.
  * @param waiting these members
  */
-function noLeader(facts: Facts, waiting: readonly Member[]): Verdict {
+function noLeader(facts: Facts, waiting: readonly Member[]): DraftVerdict {
   const links = waiting.flatMap(({ name, server, member }) => {
     const { metrics } = facts.ports?.find((port) => port.metrics?.memberId === member.id) ?? {};
     const peers = server?.metrics

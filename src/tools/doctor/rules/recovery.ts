@@ -17,15 +17,16 @@ import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { memberOf } from '../member-settings.js';
 import { answering, isDown, nameOf } from '../member-state.js';
 import { type ConfiguredMember, platformOf } from '../platform.js';
-import { rejoinSteps } from '../rejoin-steps.js';
+import { allOrNothing, procedure } from '../procedure.js';
+import { rejoinProcedure } from '../rejoin-steps.js';
 import { startStep, stopAndStart } from '../settings-advice.js';
 import { hasLeader, subjectsOf } from '../subjects.js';
-import type { Step, Verdict } from '../verdict.js';
+import type { Advice, DraftVerdict, Procedure, Step } from '../verdict.js';
 import {
   ALL_DAMAGED,
   donorsIn,
   LAST_RESORT,
-  restoreClusterStep,
+  restoreClusterProcedure,
   restoreCommand,
 } from './backup-steps.js';
 
@@ -40,7 +41,7 @@ export function recovery(
   facts: Facts,
   directory: DirectoryFacts,
   isRemoved: boolean,
-): Omit<Verdict, 'id'> {
+): Omit<DraftVerdict, 'id'> {
   const { path, damage, lacksWalDirectory } = directory;
   const title = directory.isMismatched
     ? `The database in ${path} does not match its WAL`
@@ -54,14 +55,14 @@ export function recovery(
     command: commandLine(['etcdkit', 'doctor', path, '--wal-dir=WAL_DIR']),
     optional: true as const,
   };
-  return { ...found, next: [elsewhere, ...found.next] };
+  return { ...found, next: [allOrNothing(elsewhere, ...found.next)] };
 }
 
 /**
  * The steps of a verdict about damage. A title or evidence that is set here replaces the general
  * one that `recovery` gives.
  */
-type Remedy = Pick<Verdict, 'next'> & Partial<Verdict>;
+type Remedy = Pick<DraftVerdict, 'next'> & Partial<DraftVerdict>;
 
 function remedy(facts: Facts, directory: DirectoryFacts, isRemoved: boolean): Remedy {
   const { clusterId, path, damage } = directory;
@@ -76,27 +77,29 @@ function remedy(facts: Facts, directory: DirectoryFacts, isRemoved: boolean): Re
   // All members are damaged, but some directories no longer say which member owns them. `donorsIn`
   // below matches directories to members by id and would miss this case, so it is handled here.
   if (areAllDamaged && all.some(({ self }) => self === undefined)) {
-    const next = salvageSteps(facts, all[0] ?? directory, undefined, SALVAGE, all);
+    const next = [salvageProcedure(facts, all[0] ?? directory, undefined, SALVAGE, all)];
     return { evidence: [...damage, ALL_DAMAGED], next };
   }
   if (own === undefined) return { next: unknownOwnerSteps(facts, directory, others.length) };
-  if (isRemoved) return { next: rejoinSteps(facts, own, directory) };
-  if (others.length === 0) return { next: singleMemberSteps(facts, directory, own) };
+  if (isRemoved) return { next: [rejoinProcedure(facts, own, directory)] };
+  if (others.length === 0) return { next: [singleMemberProcedure(facts, directory, own)] };
   const donors = donorsIn(facts, clusterId);
   if (donors.state === 'none') {
-    const restore = restoreClusterStep(besideOf(path, 'new'), own, donors.members);
-    const next = [...clusterSalvageSteps(facts, directory, own), restore];
+    const restore = restoreClusterProcedure(besideOf(path, 'new'), own, donors.members);
+    const next = [allOrNothing(...clusterSalvageSteps(facts, directory, own), restore)];
     return { evidence: [...damage, ALL_DAMAGED], next };
   }
   const voters = others.filter(({ isLearner }) => !isLearner);
   const replace = replacementAmong(facts, directory, own, voters);
   const next =
-    donors.state === 'intact' || voters.length === 0 ? replace : [...replace, LAST_RESORT];
+    donors.state === 'intact' || voters.length === 0
+      ? [replace]
+      : [allOrNothing(replace, LAST_RESORT)];
   // Members with such damage go on serving, so one of them may lead, and would send it again.
   if (directory.isMismatched && all.filter(({ isMismatched }) => isMismatched).length > 1) {
     const text =
       'Start the other members. A replaced member gets the data of the leader, so hand the leadership to an intact one with `etcdkit move-leader`';
-    return { next: [{ text }, ...next] };
+    return { next: [allOrNothing({ text }, ...next)] };
   }
   return withSelfRepair(directory, own, voters.length, next);
 }
@@ -106,12 +109,12 @@ function unknownOwnerSteps(
   facts: Facts,
   directory: DirectoryFacts,
   memberCount: number,
-): readonly Step[] {
-  if (memberCount < 2) return singleMemberSteps(facts, directory);
+): readonly Advice[] {
+  if (memberCount < 2) return [singleMemberProcedure(facts, directory)];
   const text =
     'Start it again while the others run: it repairs its WAL from them. Take the next steps only if it exits instead';
   const restart = directory.isRepairable && memberCount > 2 ? [{ text }] : [];
-  return [...restart, ...identifySteps(facts, directory)];
+  return [procedure(['remove', 'empty'], [...restart, ...identifySteps(facts, directory)])];
 }
 
 /**
@@ -121,7 +124,7 @@ function withSelfRepair(
   { path, isRepairable, isLogDamaged }: DirectoryFacts,
   own: MemberFacts,
   otherVoters: number,
-  otherwise: readonly Step[],
+  otherwise: readonly Advice[],
 ): Remedy {
   // Any other member can send a database. To repair a log, the other voters must be a majority
   // without this member.
@@ -129,7 +132,10 @@ function withSelfRepair(
   if (!isRepairable || (isLogDamaged && lacksMajority)) return { next: otherwise };
   const [part, source] = isLogDamaged ? ['log', 'the others'] : ['database', 'another member'];
   const text = `Start ${nameOf(own)} again: it repairs its ${part} from ${source}. Take the next steps only if it exits instead`;
-  return { title: `The ${part} in ${path} is damaged`, next: [{ text }, ...otherwise] };
+  return {
+    title: `The ${part} in ${path} is damaged`,
+    next: [allOrNothing({ text }, ...otherwise)],
+  };
 }
 
 /**
@@ -167,24 +173,24 @@ function identifySteps(facts: Facts, { path, members, walDirectory }: DirectoryF
   ];
 }
 
-/** Returns the steps that replace a member whose data is lost or of no use. */
-export function replacementSteps(
+/** Returns the procedure that replaces a member whose data is lost or of no use. */
+export function replacementProcedure(
   facts: Facts,
   own: MemberFacts,
   directory: DirectoryFacts | undefined,
-): readonly Step[] {
+): Procedure {
   const voters = facts.members.filter(({ id, isLearner }) => id !== own.id && !isLearner);
-  if (own.clientUrls.length === 0) return rejoinSteps(facts, own, directory);
-  const steps = replacementAmong(facts, directory, own, voters);
-  if (hasLeader(facts) || voters.length < 2) return steps;
-  return [
+  if (own.clientUrls.length === 0) return rejoinProcedure(facts, own, directory);
+  const replacement = replacementAmong(facts, directory, own, voters);
+  if (hasLeader(facts) || voters.length < 2) return replacement;
+  return allOrNothing(
     { text: 'First restore quorum among the other members: replacing a member requires it' },
-    ...steps,
-  ];
+    replacement,
+  );
 }
 
 /**
- * Returns the steps that replace a member, by the number of other `voters`. Removing a member must
+ * Returns the procedure that replaces a member, by the number of other `voters`. Removing a member must
  * be committed by a majority that still counts that member. In a cluster of two, the other voter
  * alone is no majority, and must first be made a cluster of one.
  */
@@ -193,20 +199,23 @@ function replacementAmong(
   directory: DirectoryFacts | undefined,
   own: MemberFacts,
   voters: readonly MemberFacts[],
-): readonly Step[] {
+): Procedure {
   const [first] = voters;
   if (first === undefined) {
     if (directory !== undefined && !directory.isEmpty)
-      return salvageSteps(facts, directory, own, SALVAGE);
+      return salvageProcedure(facts, directory, own, SALVAGE);
     const command = restoreCommand(directory?.path ?? 'DATA_DIR', own, [own]);
-    return [{ text: 'No other voter has the data, so restore a backup', command }];
+    return procedure(
+      ['restore'],
+      [{ text: 'No other voter has the data, so restore a backup', command }],
+    );
   }
-  if (voters.length > 1 || own.isLearner) return rejoinSteps(facts, own, directory);
+  if (voters.length > 1 || own.isLearner) return rejoinProcedure(facts, own, directory);
   const text = `${nameOf(first)} has no quorum without ${nameOf(own)}. Stop it, run \`etcdkit salvage\` on its data directory, and start it on the result, which has no other members. With --force-new-cluster it could lose its last writes`;
-  return [
-    { text, harm: 'restore' },
-    ...rejoinSteps({ ...facts, members: [first] }, own, directory),
-  ];
+  return allOrNothing(
+    procedure(['restore'], [{ text }]),
+    rejoinProcedure({ ...facts, members: [first] }, own, directory),
+  );
 }
 
 /** Returns the member of a directory if a platform starts it, so that no command line of etcd does. */
@@ -223,15 +232,15 @@ function walFlag(walDirectory: string | undefined): string[] {
 }
 
 /**
- * Returns the steps that salvage the directories `all` into a new one, and start the member on it.
+ * Returns the procedure that salvages the directories `all` into a new one, and starts the member on it.
  */
-function salvageSteps(
+function salvageProcedure(
   facts: Facts,
   directory: DirectoryFacts,
   own: MemberFacts | undefined,
   text: string,
   all = [directory],
-) {
+): Procedure {
   const { path, place } = directory;
   const to = besideOf(path, 'new');
   const command = salvageCommand(all, to);
@@ -240,34 +249,40 @@ function salvageSteps(
   if (managed !== undefined && place !== undefined) {
     const [stop, start] = stopAndStart(managed);
     const text = `Put the result in place. The old files stay in ${place.keptIn}`;
-    return [stop, salvage, { text, command: installCommand(to, directory, place) }, start];
+    return procedure(
+      ['restore', 'empty'],
+      [stop, salvage, { text, command: installCommand(to, directory, place) }, start],
+    );
   }
   // If the member is unknown, so is its start command. `salvage` prints that command itself.
-  if (own === undefined) return [salvage];
+  if (own === undefined) return procedure(['restore'], [salvage]);
   if (place?.isFixed) {
     const text = `Put the result in place, and start the member as before, such as by its service. The old files stay in ${place.keptIn}`;
-    return [salvage, { text, command: installCommand(to, directory, place) }];
+    return procedure(
+      ['restore', 'empty'],
+      [salvage, { text, command: installCommand(to, directory, place) }],
+    );
   }
   const start = startCommand({ ...directory, path: to, walDirectory: undefined }, own);
-  return [salvage, { text: `Start the member there, ${OTHER_FLAGS}`, command: start }];
+  return procedure(
+    ['restore'],
+    [salvage, { text: `Start the member there, ${OTHER_FLAGS}`, command: start }],
+  );
 }
 
-/** Returns the steps for the only member of a cluster: salvage, or else restore a backup. */
-function singleMemberSteps(
+/** Returns the procedure for the only member of a cluster: salvage, or else restore a backup. */
+function singleMemberProcedure(
   facts: Facts,
   directory: DirectoryFacts,
   own?: MemberFacts,
-): readonly Step[] {
+): Procedure {
   const to = besideOf(directory.path, 'new');
   const then = own === undefined ? '' : ', and then take the steps after the salvage';
-  return [
-    ...salvageSteps(facts, directory, own, SALVAGE),
-    {
-      text: `Only if too little is left, move ${to} away, restore a backup instead${then}`,
-      command: restoreCommand(to, own, own === undefined ? [] : [own]),
-      optional: true,
-    },
-  ];
+  return allOrNothing(salvageProcedure(facts, directory, own, SALVAGE), {
+    text: `Only if too little is left, move ${to} away, restore a backup instead${then}`,
+    command: restoreCommand(to, own, own === undefined ? [] : [own]),
+    optional: true,
+  });
 }
 
 /**
@@ -278,7 +293,7 @@ function clusterSalvageSteps(
   facts: Facts,
   directory: DirectoryFacts,
   own: MemberFacts,
-): readonly Step[] {
+): readonly Advice[] {
   const all = salvageable(facts, directory);
   const [best = directory] = all;
   const otherwise: Step = {
@@ -290,7 +305,7 @@ function clusterSalvageSteps(
     return [{ text }, otherwise];
   }
   const text = 'Stop all members, and build a cluster of one from all that is left of them';
-  return [...salvageSteps(facts, directory, own, text, all), otherwise];
+  return [salvageProcedure(facts, directory, own, text, all), otherwise];
 }
 
 /**
@@ -319,7 +334,7 @@ function isOfSameCluster(a: DirectoryFacts, b: DirectoryFacts): boolean {
  * Reports damage in an old part of the log, which a start does not read. The member loses nothing,
  * but the damage shows that its disk has corrupted data.
  */
-export function oldDamage(facts: Facts, directory: DirectoryFacts): readonly Verdict[] {
+export function oldDamage(facts: Facts, directory: DirectoryFacts): readonly DraftVerdict[] {
   const { path, self, oldDamage: evidence = [] } = directory;
   if (evidence.length === 0) return [];
   const text = 'The member starts with all its data, and removes the file in time. Check the disk';

@@ -8,13 +8,14 @@ import { REPAIR_NOTICES } from '../../../protocol/net/repair-notice.js';
 import { commandLine } from '../advice.js';
 import type { Facts, ServerFacts } from '../facts.js';
 import { serverName } from '../member-state.js';
-import { OBSERVED, type Rule, type Step, type Verdict } from '../verdict.js';
+import { procedure } from '../procedure.js';
+import { type DraftVerdict, OBSERVED, type Rule, type Step } from '../verdict.js';
 import {
   ALL_DAMAGED,
   donorsIn,
   isServerOf,
   LAST_RESORT,
-  restoreClusterStep,
+  restoreClusterProcedure,
   restoreCommand,
 } from './backup-steps.js';
 
@@ -28,7 +29,7 @@ export const repairs: Rule = (facts) =>
     .filter(({ isRepairing }) => isRepairing === true)
     .map((server) => repair(facts, server));
 
-function repair(facts: Facts, server: ServerFacts): Verdict {
+function repair(facts: Facts, server: ServerFacts): DraftVerdict {
   const { endpoint } = server;
   const name = serverName(facts, server);
   const verdict = {
@@ -52,7 +53,7 @@ function repair(facts: Facts, server: ServerFacts): Verdict {
       ...verdict,
       title: `${name} cannot repair its database`,
       evidence: [...verdict.evidence, ALL_DAMAGED],
-      next: [restoreClusterStep(NEW_DIRECTORY, own, members)],
+      next: [restoreClusterProcedure(NEW_DIRECTORY, own, members)],
     };
   }
   const words = ['etcdkit', 'doctor', endpoint, 'OTHER_ENDPOINT', ...facts.connectionFlags];
@@ -64,18 +65,23 @@ function repair(facts: Facts, server: ServerFacts): Verdict {
       ...verdict,
       title: `${name} waits for the state of another member, but all that were examined are damaged`,
       next: [
-        {
-          text: 'Unless the cluster has another member that is intact, the wait never ends. Stop all members, restore the same backup into a new directory for each, and start them with those',
-          command: `${restoreCommand(NEW_DIRECTORY, undefined, [])} ${PLACEHOLDERS}`,
-        },
-        {
-          text: 'Once they are stopped, this prints the command for each member, if all are damaged',
-          command: 'etcdkit doctor DATA_DIR...',
-        },
-        {
-          text: 'If there is another member, leave these running instead, and see whether it runs',
-          command: commandLine(words),
-        },
+        procedure(
+          ['restore'],
+          [
+            {
+              text: 'Unless the cluster has another member that is intact, the wait never ends. Stop all members, restore the same backup into a new directory for each, and start them with those',
+              command: `${restoreCommand(NEW_DIRECTORY, undefined, [])} ${PLACEHOLDERS}`,
+            },
+            {
+              text: 'Once they are stopped, this prints the command for each member, if all are damaged',
+              command: 'etcdkit doctor DATA_DIR...',
+            },
+            {
+              text: 'If there is another member, leave these running instead, and see whether it runs',
+              command: commandLine(words),
+            },
+          ],
+        ),
       ],
     };
   }

@@ -7,7 +7,7 @@ import { CATALOGUE } from '../catalogue/catalogue.js';
 import type { Cause } from '../incident.js';
 import { momentText } from '../slowness/causes/wording.js';
 import { incidentsOf } from '../slowness/incidents.js';
-import type { SymptomRule, Verdict } from '../verdict.js';
+import type { DraftVerdict, SymptomRule } from '../verdict.js';
 import { largeReads, runawayWatcher } from './clients.js';
 import { slowDisk } from './disk.js';
 import { noisyClient } from './noisy-client.js';
@@ -24,7 +24,7 @@ export const slowNow: SymptomRule = (facts, earlier) => {
     ofMetrics.some((verdict) => verdict.id === id) ||
     (!isExplained && (confidence === 'likely' || !needsNoGuess));
 
-  const verdicts: Verdict[] = [];
+  const verdicts: DraftVerdict[] = [];
   for (const { state, causes, effects, start, requests } of incidentsOf(facts)) {
     if (state !== 'ongoing') continue;
     const since =

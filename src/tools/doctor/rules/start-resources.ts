@@ -7,12 +7,13 @@ import { dirname } from 'node:path';
 import { commandLine } from '../advice.js';
 import type { Facts, PortFacts } from '../facts.js';
 import { answering } from '../member-state.js';
+import { procedure } from '../procedure.js';
 import { fileOf, isOn, LISTEN_SETTINGS, settingOf, settingText, urlsOf } from '../settings.js';
 import { editPlace, setSteps, startStep } from '../settings-advice.js';
 import type { NamedFile, SettingsFacts } from '../start-facts.js';
 import { othersText, portsAt, type Subject, type SubjectRule } from '../subjects.js';
 import { isWildcard, urlParts, urlText } from '../urls.js';
-import { OBSERVED, type Step, type Verdict } from '../verdict.js';
+import { type Advice, type DraftVerdict, OBSERVED, type Step } from '../verdict.js';
 
 const ACCEPTING: readonly PortFacts['state'][] = ['silent', 'open', 'foreign', 'etcd'];
 
@@ -136,12 +137,12 @@ export function hostsIn(urls: readonly string[]): readonly string[] {
 }
 
 /** Reports a member that is to listen at an `https://` URL, but has no certificate or key set. */
-function missingCertificate(subject: Subject, settings: SettingsFacts): readonly Verdict[] {
+function missingCertificate(subject: Subject, settings: SettingsFacts): readonly DraftVerdict[] {
   // If the user gave only a file of variables, a systemd unit that the doctor has not seen may add
   // the missing flags. Assume that it does if the member's log was read and shows no trouble.
   if (settings.form === 'variables' && subject.log?.events.length === 0) return [];
   if (settings.gaps?.length || settings.misreadings?.length) return [];
-  return (['peer', 'client'] as const).flatMap((side): Verdict[] => {
+  return (['peer', 'client'] as const).flatMap((side): DraftVerdict[] => {
     const prefix = side === 'peer' ? 'peer-' : '';
     const listened = settingOf(settings, `listen-${side}-urls`);
     const lacking = ['cert-file', 'key-file']
@@ -183,7 +184,7 @@ export const unusablePorts: SubjectRule = (subject, facts) => {
 };
 
 /** Reports a member that is to listen at an IP address that its machine does not have. */
-function foreignAddresses(subject: Subject, facts: Facts): readonly Verdict[] {
+function foreignAddresses(subject: Subject, facts: Facts): readonly DraftVerdict[] {
   const { name, settings } = subject;
   if (settings?.isOfThisMachine !== true) return [];
   const isForeign = (url: string) => {
@@ -225,7 +226,7 @@ function foreignAddresses(subject: Subject, facts: Facts): readonly Verdict[] {
 }
 
 /** Reports a stopped member at whose port something else accepts connections. */
-function takenPorts(subject: Subject, facts: Facts): readonly Verdict[] {
+function takenPorts(subject: Subject, facts: Facts): readonly DraftVerdict[] {
   const { name, settings } = subject;
   const listened = LISTEN_SETTINGS.flatMap((each) =>
     settings?.isOfThisMachine ? urlsOf(settings, each) : [],
@@ -254,8 +255,11 @@ function takenPorts(subject: Subject, facts: Facts): readonly Verdict[] {
   const setting = LISTEN_SETTINGS.find((each) => urlsOf(settings, each).includes(url));
   const written = setting && settingOf(settings, setting);
   const isMember = answering(facts).some(({ endpoint }) => urlParts(endpoint)?.port === number);
-  const stop: Step = process
-    ? { text: `Stop ${process.name}, or give it another port`, command: `kill ${process.id}` }
+  const stop: Advice = process
+    ? procedure(
+        ['kill'],
+        [{ text: `Stop ${process.name}, or give it another port`, command: `kill ${process.id}` }],
+      )
     : {
         text: `Stop that program, or give it another port. On that machine, this names it`,
         command: commandLine(['ss', '-ltnp', `sport = :${number}`]),

@@ -18,10 +18,11 @@ import {
   peersOf,
 } from '../../log-state.js';
 import { platformOf } from '../../platform.js';
+import { procedure } from '../../procedure.js';
 import { startStep } from '../../settings-advice.js';
 import { subjectsOf } from '../../subjects.js';
 import { urlParts } from '../../urls.js';
-import type { Rule, Verdict } from '../../verdict.js';
+import type { DraftVerdict, Rule } from '../../verdict.js';
 import { type Author, authorsIn, currentAuthors, examineStep, peerName } from './authors.js';
 import { CONNECTION_MEANINGS, type ConnectionMeaning } from './connection-meanings.js';
 
@@ -136,7 +137,10 @@ function mayBeOfMember(event: LogEvent, log: LogFacts): boolean {
   return (count >= MIN_REJECTIONS || (isOfAuthority && isExcerpt(log))) && !isStranger;
 }
 
-function verdictOf({ author, event, meaning, victim }: Refusal, facts: Facts): Verdict | undefined {
+function verdictOf(
+  { author, event, meaning, victim }: Refusal,
+  facts: Facts,
+): DraftVerdict | undefined {
   const subject = subjectsOf(facts).find(({ name }) => name === victim);
   // A running cluster that does not list the victim has removed it since.
   if (subject === undefined ? author.condition === 'serving' : subject.condition === 'serving')
@@ -160,7 +164,7 @@ function verdictOf({ author, event, meaning, victim }: Refusal, facts: Facts): V
     title: `${victim} ${isProved ? 'is cut off' : 'has failing peer connections'}: ${problem}`,
     evidence: [eventText(event, victim === author.name ? undefined : author.name)],
     next: [
-      { text: remedy, ...(harm && { harm }) },
+      harm ? procedure([harm], [{ text: remedy }]) : { text: remedy },
       id === 'other-cluster' ? examineStep(member, facts) : startStep(member, 'restart'),
     ],
   };
