@@ -101,7 +101,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   },
   'make-mirror': { 1: 'an error; with `--verify`, keys differ', 2: 'with `--verify`, an error' },
   'pick-survivor': {
-    1: 'none of the members can start with intact data, or every directory is missing',
+    1: 'none of the members can start with intact data, or a named directory is missing or is no data directory',
   },
   revert: {
     1: 'there is nothing to revert, the plan was declined, or an error',

@@ -67,10 +67,27 @@ describe('etcdkit pick-survivor', () => {
     const [segment = ''] = await readdir(wal);
     await truncate(join(wal, segment), 0);
     await writeFile(join(wal, segment), Buffer.alloc(4096, 0x55));
-    const { stdout } = await pick('early', 'damaged', 'missing');
+    const { stdout } = await pick('early', 'damaged');
     expect(stdout).toContain('early has the most');
     expect(stdout).toMatch(/damaged .*a part of the log is missing/);
-    expect(stdout).toMatch(/missing .*does not exist/);
-    expect((await pick('missing')).exitCode).toBe(1);
+  });
+
+  it.each(['missing', '.'])('chooses no member beside the mistyped path "%s"', async (name) => {
+    const failure = {
+      stdout: '',
+      stderr: expect.stringContaining(join(directory, name)),
+      exitCode: 1,
+    };
+    expect(await pick('early', name)).toEqual(failure);
+    expect(await pick(name)).toEqual(failure);
+  });
+
+  it.each([
+    ['member/wall', 1],
+    ['member/wal', 0],
+  ])('with the --wal-dir %s exits with %i', async (log, exitCode) => {
+    const [early, late] = [join(directory, 'early'), join(directory, 'late one')];
+    const argv = ['pick-survivor', early, late, `--wal-dir=${late}=${join(late, log)}`];
+    expect((await runBinary('etcdkit', argv)).exitCode).toBe(exitCode);
   });
 });

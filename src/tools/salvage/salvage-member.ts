@@ -30,7 +30,7 @@ import { mismatchOf } from '../replay/examination/compare-members.js';
 import { type DirectoryPlace, directoryPlace } from '../replay/examination/directory-place.js';
 import { type OpenMember, withMembers } from '../replay/examination/examine-member.js';
 import { lastIndexOf } from '../replay/examination/judge-evidence.js';
-import { type MemberPlace, memberFiles } from '../replay/examination/member-files.js';
+import { faultOfPlace, type MemberPlace, memberFiles } from '../replay/examination/member-files.js';
 import type { Loss } from './context/losses.js';
 import type { GivenBackup } from './copies/backup-copies.js';
 import { type SalvagedState, salvageState } from './salvaged-state.js';
@@ -217,17 +217,9 @@ async function requireUsablePaths(
   place: MemberPlace,
 ): Promise<void> {
   const { dataDirectory } = place;
-  if ((await fs.stat(join(dataDirectory, 'member')))?.isDirectory !== true) {
-    const message = `${dataDirectory} is not the data directory of a member: it has no directory "member"`;
-    throw new ToolError('invalid-argument', message);
-  }
-  const { isInUse, walDirectory, hasOwnWalDirectory, hasWalDirectory } = await memberFiles(
-    fs,
-    place,
-  );
-  if (hasOwnWalDirectory && !hasWalDirectory) {
-    throw new ToolError('invalid-argument', `--wal-dir ${walDirectory}: no such directory`);
-  }
+  const fault = await faultOfPlace(fs, place);
+  if (fault !== undefined) throw new ToolError('invalid-argument', fault);
+  const { isInUse, walDirectory } = await memberFiles(fs, place);
   if (isInUse) {
     const hint = 'stop it, or save its state with `etcdkit snapshot save`';
     throw new ToolError('failed', `a server is using ${dataDirectory}`, { hint });

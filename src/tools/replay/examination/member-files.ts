@@ -75,6 +75,21 @@ export async function memberFiles(fs: Fs, place: MemberPlace): Promise<MemberFil
   };
 }
 
+/** Says why a place that the user has named is not a member's, as after a typing error. */
+export async function faultOfPlace(
+  fs: Fs,
+  { dataDirectory, walDirectory }: MemberPlace,
+): Promise<string | undefined> {
+  const isDirectory = async (path: string) => (await fs.stat(path))?.isDirectory === true;
+  const notData = `${dataDirectory} is not the data directory of a member`;
+  if (!(await isDirectory(dataDirectory))) return `${notData}: no such directory`;
+  if (!(await isDirectory(join(dataDirectory, 'member'))))
+    return `${notData}: it has no directory "member"`;
+  if (walDirectory && !(await isDirectory(walDirectory)))
+    return `--wal-dir ${walDirectory}: no such directory`;
+  return undefined;
+}
+
 /** Returns the index in the name of a database that a leader has sent, or 0 for another name. */
 export function receivedIndexOf(name: string): number {
   return Number.parseInt(/^([0-9a-f]{16})\.snap\.(?:db|lmdb)$/.exec(name)?.[1] ?? '0', 16);

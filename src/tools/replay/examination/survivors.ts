@@ -7,7 +7,7 @@ import { directoryPlace } from './directory-place.js';
 import type { Progress } from './examine-database.js';
 import { type OpenMember, withMembers } from './examine-member.js';
 import { isRemoved, lastIndexOf } from './judge-evidence.js';
-import type { MemberPlace } from './member-files.js';
+import { faultOfPlace, type MemberPlace } from './member-files.js';
 
 /*
  * The work behind `etcdkit pick-survivor`. After a cluster has lost its majority, one member must
@@ -62,11 +62,17 @@ export interface Survivors {
  * Examines stopped members, and compares their keys. Changes nothing.
  * @throws ToolError, DatabaseChangedError, ErrnoException
  */
-export function examineSurvivors(
+export async function examineSurvivors(
   fs: Fs,
   places: readonly MemberPlace[],
   onProgress?: Progress,
 ): Promise<Survivors> {
+  // The member behind a mistyped path may be the one with the latest writes.
+  for (const place of places) {
+    const fault = await faultOfPlace(fs, place);
+    const hint = 'correct the path, or leave it out if those files are lost';
+    if (fault !== undefined) throw new ToolError('failed', fault, { hint });
+  }
   return withMembers(fs, places, onProgress, async (examined) => {
     const mismatch = await mismatchOf(examined);
     if (mismatch !== undefined) throw new ToolError('invalid-argument', mismatch);
