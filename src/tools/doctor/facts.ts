@@ -338,6 +338,8 @@ export interface DirectoryFacts {
    * or if this directory is proved to be the right one.
    */
   readonly differences?: readonly string[];
+  /** The other directories that have the same cluster id, but another history. */
+  readonly foreignPaths?: readonly string[];
   /**
    * etcd's database has no checksums, so its rows can be checked only against the log. This is the
    * last revision that the log does not confirm; 0 if it confirms all.

@@ -1,4 +1,9 @@
-import type { Facts, MemberFacts, ServerFacts } from '../../../src/tools/doctor/facts.js';
+import type {
+  DirectoryFacts,
+  Facts,
+  MemberFacts,
+  ServerFacts,
+} from '../../../src/tools/doctor/facts.js';
 import type { Samples } from '../../../src/tools/doctor/metrics.js';
 
 /** Metrics of an idle etcd with the default quota. */
@@ -75,6 +80,24 @@ export function cluster(servers: readonly ServerFacts[], more: Partial<Facts> = 
     ranges: undefined,
     directories: [],
     omissions: [],
+    ...more,
+  };
+}
+
+/** The intact data directory of a stopped member of a cluster of three. */
+export function directory(number: number, more: Partial<DirectoryFacts> = {}): DirectoryFacts {
+  return {
+    path: `/data/m${number}`,
+    program: 'etcd',
+    isInUse: false,
+    memberId: `a${number}`,
+    clusterId: 'c1',
+    self: member(number),
+    members: [member(1), member(2), member(3)],
+    isRemoved: false,
+    alarms: [],
+    damage: [],
+    freeBytes: undefined,
     ...more,
   };
 }

@@ -43,7 +43,7 @@ export const MEMBERSHIP_VERDICTS = {
   'other-cluster': {
     severity: 'critical',
     summary:
-      'A member, its directory or an endpoint belongs to another cluster than most running members',
+      'A member, its directory or an endpoint belongs to another cluster than most running members, or than the directories of the others',
     remedy: 'replaces the member, and keeps its old data',
   },
   'not-a-member': {

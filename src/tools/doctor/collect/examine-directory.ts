@@ -93,7 +93,13 @@ export async function examineDirectories(
         // A note that the directories do not belong together is about all of them. Only the first
         // directory gets it, so that it is printed once.
         const note = member === members[0] ? (mismatch ?? (await mismatchOf(members))) : undefined;
-        found[at] = withComparison(facts, member.files.dataDirectory, comparison, note);
+        const foreignPaths = mismatch ? await foreignPathsOf(member, cluster) : [];
+        found[at] = withComparison(
+          { ...facts, foreignPaths },
+          member.files.dataDirectory,
+          comparison,
+          note,
+        );
       }
     }
     return found;
@@ -104,6 +110,18 @@ function groupedByCluster(members: readonly OpenMember[]): OpenMember[][] {
   const clusterOf = ({ reader }: OpenMember) => reader?.outline.identity.clusterId ?? 0n;
   const ids = [...new Set(members.map(clusterOf))];
   return ids.map((id) => members.filter((member) => clusterOf(member) === id));
+}
+
+async function foreignPathsOf(
+  member: OpenMember,
+  cluster: readonly OpenMember[],
+): Promise<string[]> {
+  const paths: string[] = [];
+  for (const other of cluster) {
+    if (other !== member && (await mismatchOf([member, other])))
+      paths.push(other.files.dataDirectory);
+  }
+  return paths;
 }
 
 /** Adds what the comparison with the other directories has shown about the directory at `path`. */

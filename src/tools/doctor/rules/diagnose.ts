@@ -31,6 +31,7 @@ import { repairs } from './repairs.js';
 import { laggingApply, serverErrors } from './server-errors.js';
 import { slowNow } from './slowness.js';
 import { fragmentation, fullDatabase, largeHistory, nearlyFull } from './space.js';
+import { splitDirectories } from './split-directories.js';
 import { laggingStandby, lateWrites, savedCopies } from './standby.js';
 import { unusableFiles, unusablePorts } from './start-resources.js';
 import { leftForce, misreadSettings, refusedSettings, wrongSelf } from './start-settings.js';
@@ -53,6 +54,7 @@ const LOCAL_CAUSES: readonly Rule[] = [
 const CLUSTER_CAUSES: readonly Rule[] = [
   forEachSubject(unusedDirectories),
   otherClusters,
+  splitDirectories,
   ...[
     copiedDirectory,
     unusedLog,
