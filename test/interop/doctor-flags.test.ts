@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { SETTING_KNOWLEDGE } from '../../src/server/config/check-settings.js';
+import { fileKeys } from '../../src/server/config/config-file-keys.js';
 import { SERVER_FLAGS } from '../../src/server/config/flag-table.js';
 import { RETIRED_FLAGS } from '../../src/server/config/retired-flags.js';
 import {
@@ -87,6 +88,23 @@ for (const minor of [7, 6, 5, 4] as const) {
         (name) => !(has(name) && listed.has(name)),
       );
       expect(asked.filter(has)).toEqual(asked.filter(isKnown));
+    });
+
+    it('refuses the same types in a configuration file as the doctor says', async () => {
+      const { write } = await stoppedMember();
+      const differing: string[] = [];
+      for (const { path } of fileKeys({ ...SERVER_FLAGS, ...RETIRED_FLAGS })) {
+        if (path === 'election-timeout') continue;
+        // No setting takes a fraction. The timeout ends a start that gets past the types.
+        const text = `election-timeout: 1\n${path.replace('.', ':\n  ')}: 1.5\n`;
+        const argv = [`--config-file=${await write('etcd.yaml', text)}`];
+        const { stderr } = spawnSync(etcd, argv, { encoding: 'utf8', env: REAL_ENVIRONMENT });
+        const refusal = SETTING_KNOWLEDGE.refusalOfFile(Buffer.from(text), version);
+        const isRefused = stderr.includes('cannot unmarshal');
+        if (refusal?.text.includes('cannot unmarshal') !== isRefused)
+          differing.push(`${path}: ${isRefused}`);
+      }
+      expect(differing).toEqual([]);
     });
 
     const rows = TRIED.filter((row) =>

@@ -5,6 +5,7 @@
  */
 
 import type { ExamineOptions } from '../../tools/doctor/collect/examine.js';
+import type { GuessedEndpoint } from '../../tools/doctor/own-connection.js';
 import type { SettingsFacts } from '../../tools/doctor/start-facts.js';
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
@@ -24,6 +25,7 @@ export interface DoctorConnection {
   readonly session: Session;
   /** The names of the flags that the user gave, or that were derived from settings. */
   readonly flagNames: ReadonlySet<string>;
+  readonly guesses: readonly GuessedEndpoint[];
 }
 
 /** Runs `work` with a session for these arguments, and closes the session afterwards. */
@@ -53,14 +55,14 @@ export async function withDoctorConnection<Input extends CommandLine>(
     try {
       return await openSession(input, (session) => {
         hasOpened = true;
-        return work({ session, flagNames: input.given });
+        return work({ session, flagNames: input.given, guesses: [] });
       });
     } catch (error) {
       const mayUseSettings = !hasOpened && hasPod && settings.length > 0;
       if (!mayUseSettings) throw error;
     }
   }
-  const { ownConnection } = await import('../../tools/doctor/own-connection.js');
+  const { guessedEndpoints, ownConnection } = await import('../../tools/doctor/own-connection.js');
   const derived = Object.entries(ownConnection(settings)).filter(
     ([name]) => !input.given.has(name),
   );
@@ -72,21 +74,23 @@ export async function withDoctorConnection<Input extends CommandLine>(
     ...Object.fromEntries(derived),
   };
   const flagNames = new Set([...given, ...derived.map(([name]) => name)]);
-  await openSession({ ...input, flags, given }, (session) => work({ session, flagNames }));
+  const guesses = given.has('endpoints') ? [] : guessedEndpoints(settings);
+  await openSession({ ...input, flags, given }, (session) => work({ session, flagNames, guesses }));
 }
 
 /**
  * Returns the options with which the examination, and the commands in its advice, reach members.
  */
 export function connectionOptions(
-  { session, flagNames }: DoctorConnection,
+  { session, flagNames, guesses }: DoctorConnection,
   metricsUrls: readonly string[],
   { environment }: Terminal,
-): Pick<ExamineOptions, 'connectionFlags' | 'access'> {
+): Pick<ExamineOptions, 'connectionFlags' | 'access' | 'guesses'> {
   // Each command in the advice gets its own `--endpoints`, with the members that answer.
   const given = new Set([...flagNames].filter((name) => name !== 'endpoints'));
   return {
     connectionFlags: connectionFlags({ flags: session.values, given }),
+    guesses,
     access: {
       connect: (endpoint) => session.client([endpoint]),
       callOptions: () => session.deadline(),

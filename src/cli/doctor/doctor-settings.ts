@@ -14,7 +14,7 @@ import { fileFailure } from '../file-failure.js';
 import { manifestsAt } from '../frame/connection/static-pod.js';
 
 const KINDS_OF_FILES =
-  "--settings takes a pod, a systemd unit, a Compose file, the output of `docker inspect`, etcd's configuration file, or a file of ETCD_* variables; on k3s and RKE2, use --static-pod /var/lib/rancher/k3s or /var/lib/rancher/rke2";
+  "--settings takes a pod, a systemd unit, a Compose file, the output of `docker compose config` or `docker inspect`, etcd's configuration file, or a file of ETCD_* variables; on k3s and RKE2, use --static-pod /var/lib/rancher/k3s or /var/lib/rancher/rke2";
 
 interface SettingsFlags {
   readonly settings: readonly string[];

@@ -3,8 +3,8 @@ import { type Flags, standsAlone } from '../../base/flags/declaration.js';
 import { suggestionsFor } from '../../base/suggestions.js';
 import { fileKeys, findSettings } from './config-file-keys.js';
 import { SERVER_FLAGS } from './flag-table.js';
-import { parseServerConfig } from './parse-server-config.js';
-import { refusalsOfRelease } from './release-differences.js';
+import { errorOfFile, errorOfFlags, type StartError, type UnknownFlags } from './refusals.js';
+import { hasFileKey, refusalsOfRelease } from './release-differences.js';
 import { hasRetiredFlag, RETIRED_FLAGS, successorOf } from './retired-flags.js';
 import { IGNORED } from './service-flags.js';
 import { parseYamlDocument, type YamlValue } from './yaml-document.js';
@@ -24,7 +24,8 @@ export const SETTING_KNOWLEDGE = {
   similarFlag: (name: string): string | undefined =>
     suggestionsFor(name, Object.keys(SERVER_FLAGS)).sort((a, b) => a.length - b.length)[0],
   settingsInFile,
-  refusalOf,
+  refusalOfFlags,
+  refusalOfFile,
   refusalsOfRelease,
 };
 
@@ -69,22 +70,24 @@ function textOf(value: YamlValue): string {
   return value.kind === 'scalar' ? value.text : '';
 }
 
-/**
- * Returns the error with which a start ends before it touches a file or a port.
- * @param settings flags as `--name=value`, or the content of a configuration file
- */
-function refusalOf(
-  settings: readonly string[] | Uint8Array,
+function refusalOfFlags(
+  argv: readonly string[],
+  unknown: UnknownFlags,
   release: string,
-): { readonly text: string; readonly line: number | undefined } | undefined {
-  const isFile = settings instanceof Uint8Array;
+): StartError | undefined {
   const mayBeOld = /^(etcd$|3\.[0-5]\b)/.test(release);
-  const argv = isFile
-    ? ['--config-file=-']
-    : settings.filter((each) => !(mayBeOld && CHANGED_FLAGS.test(each)));
-  const parsed = parseServerConfig(argv, {}, () => (isFile ? settings : ''));
-  if (parsed.kind === 'config' || parsed.code === 0) return undefined;
-  const fields = parsed.logs.findLast((log) => log.message === 'failed to verify flags')?.fields;
-  const text = String(fields?.error ?? parsed.stderr.split('\n')[0]);
-  return { text, line: typeof fields?.line === 'number' ? fields.line : undefined };
+  return errorOfFlags(
+    argv.filter((each) => !(mayBeOld && CHANGED_FLAGS.test(each))),
+    unknown,
+  );
+}
+
+/** @param release such as `3.5.21` or `3.5`, or `etcdkit` */
+function refusalOfFile(bytes: Uint8Array, release: string): StartError | undefined {
+  if (release === 'etcdkit') return errorOfFile(bytes, undefined);
+  const minor = Number(release.split('.')[1]);
+  return errorOfFile(bytes, {
+    hasKey: (name) => hasFileKey(name, minor) ?? hasFlag(name, release),
+    acceptsEmptyPeerSection: minor < 6,
+  });
 }

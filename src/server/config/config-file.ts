@@ -24,15 +24,27 @@ const PEER_SECTION = 'peer-transport-security';
 export class ConfigFileFatal extends Error {}
 
 /**
+ * How a release of etcd reads the file. Unlike this server, none accepts a number or a boolean for a
+ * string, or an invalid value for a flag that was retired later.
+ */
+export interface EtcdDialect {
+  /** Whether the release reads the key of a flag. It ignores the others, whatever their values. */
+  hasKey(flag: string): boolean;
+  readonly acceptsEmptyPeerSection: boolean;
+}
+
+/**
  * Sets flags from a YAML configuration file. Keys are case-insensitive; null keeps the default.
  * As in etcd, unknown keys and further documents are ignored, and only the last occurrence of a
  * repeated key counts. Unlike in etcd, each of these cases produces a warning.
+ * @param dialect set to judge the file for a release of etcd, and not for this server
  * @throws ConfigFileFatal, ConfigFileError, or Error with etcd's text
  */
 export function applyConfigFile(
   settings: Settings,
   file: string | Uint8Array,
   logs: DeferredLog[],
+  dialect?: EtcdDialect,
 ): void {
   const document = readDocument(file);
   const { root } = document;
@@ -47,23 +59,25 @@ export function applyConfigFile(
     const type = jsonType(root);
     throw decodeError(`cannot unmarshal ${type} into Go value of type embed.configYAML`, root);
   }
-  const keys = fileKeys(settings.declared);
+  const keys = fileKeys(settings.declared).filter(({ name }) => dialect?.hasKey(name) ?? true);
   const inFile = findSettings(keys, root);
   warnIgnored(document, inFile, keys, logs);
   for (const [key, value] of inFile.found) {
     try {
+      if (dialect !== undefined) requireStrings(key, value);
       const read = readValue(key, value);
       if (read === undefined) continue;
       settings.values[key.name] = read;
       settings.given.add(key.name);
     } catch (error) {
-      if (!isError(error)) throw error;
+      if (!isError(error) || dialect !== undefined) throw error;
       tolerateRetired(key.name, error, logs);
     }
   }
   const peerSection = root.entries.get(PEER_SECTION);
   // etcd rejects an empty peer section, although it ignores all other empty sections.
-  if (peerSection !== undefined && isNull(peerSection)) throw new Error(`invalid ${PEER_SECTION}`);
+  if (peerSection !== undefined && isNull(peerSection) && !dialect?.acceptsEmptyPeerSection)
+    throw new Error(`invalid ${PEER_SECTION}`);
   if (settings.get('self-signed-cert-validity') === 0n) {
     settings.values['self-signed-cert-validity'] = 1n;
   }
@@ -115,6 +129,21 @@ function text(key: FileKey, value: YamlValue): string {
   if (value.kind === 'scalar') return value.text;
   const hint = value.kind === 'list' ? 'a comma-separated string, not a list' : 'a string';
   throw mismatch(key, value, 'string', hint);
+}
+
+/** Refuses a number or a boolean in a setting that takes a string or a list of strings. */
+function requireStrings(key: FileKey, value: YamlValue): void {
+  if (key.flag.kind !== 'string' && key.flag.kind !== 'strings') return;
+  for (const item of value.kind === 'list' ? value.items : [value]) {
+    if (item.kind === 'scalar' && !isNull(item) && typeof item.value !== 'string') {
+      const field = `configYAML.${key.path}`;
+      throw decodeError(
+        `cannot unmarshal ${jsonType(item)} into Go struct field ${field} of type string`,
+        item,
+        `a string in quotes: "${item.text}"`,
+      );
+    }
+  }
 }
 
 function integer(key: FileKey, value: YamlValue): bigint {

@@ -92,3 +92,16 @@ function refusalsOfTransition(name: string, value: string, values: Values): Rele
   const text = `etcd 3.6 refuses --${name} together with its successor, ${other}`;
   return [{ name, text, isRedundant: true }];
 }
+
+/**
+ * Says whether etcd 3.`minor` reads a flag from the main part of its configuration file. Returns
+ * undefined if it does so whenever it has the flag.
+ */
+export function hasFileKey(name: string, minor: number): boolean | undefined {
+  // The v2 proxy has a parser of its own.
+  if (name.startsWith('proxy')) return false;
+  if (name === 'experimental-snapshot-catchup-entries') return false;
+  if (name === 'experimental-snapshot-catch-up-entries') return minor === 5 || minor === 6;
+  if (name === 'experimental-peer-skip-client-san-verification') return minor === 6;
+  return minor === 4 && name.includes('-cert-allowed-') ? false : undefined;
+}

@@ -208,7 +208,7 @@ export function buildServerConfig(settings: Settings, logs: DeferredLog[]): Serv
   } satisfies ServerConfig);
 }
 
-function refuseSharedHttpUrl(settings: Settings): void {
+export function refuseSharedHttpUrl(settings: Settings): void {
   const grpcHosts = new Set(settings.urls('listen-client-urls').map(({ host }) => host));
   for (const url of settings.urls('listen-client-http-urls')) {
     if (grpcHosts.has(url.host) && !url.scheme.startsWith('unix')) {
@@ -355,8 +355,7 @@ function watchProgress(settings: Settings, note: Note): number {
  * Parses the retention. A plain number means hours or revisions, depending on the mode; anything
  * else must be a duration.
  */
-function autoCompaction(settings: Settings): AutoCompaction | undefined {
-  const revisions = settings.get('auto-compaction-mode') === 'revision';
+export function autoCompaction(settings: Settings): AutoCompaction | undefined {
   const text = settings.get('auto-compaction-retention');
   const count = /^\+?\d+$/.test(text) ? Number(text) : undefined;
   let nanoseconds: number;
@@ -365,6 +364,7 @@ function autoCompaction(settings: Settings): AutoCompaction | undefined {
   } catch (error) {
     throw new Error(`error parsing CompactionRetention: ${errorMessage(error)}`);
   }
+  const revisions = settings.get('auto-compaction-mode') === 'revision';
   // As in etcd, a duration in revision mode counts as its number of nanoseconds.
   const amount = revisions ? (count ?? nanoseconds) : nanoseconds / 1e6;
   if (amount <= 0) return undefined;

@@ -17,7 +17,11 @@ export class MissingAdvertiseClientUrls extends Error {
   }
 }
 
-type Check = (settings: Settings, warn: Warn) => void;
+/**
+ * Throws for invalid settings. A check reads only the settings that it is about, so that
+ * `refusals.ts` can run it while others are unknown.
+ */
+export type Check = (settings: Settings, warn: Warn) => void;
 type Warn = (message: string, fields?: DeferredLog['fields']) => void;
 
 /**
@@ -28,9 +32,11 @@ export function validate(settings: Settings, fromFile: boolean, logs: DeferredLo
   const warn: Warn = (message, fields) => {
     logs.push({ level: 'warn', message, fields });
   };
-  for (const check of CHECKS) check(settings, warn);
-  if (!fromFile) checkAdvertised(settings);
-  for (const check of LATER_CHECKS) check(settings, warn);
+  for (const check of checksOf(fromFile)) check(settings, warn);
+}
+
+export function checksOf(fromFile: boolean): readonly Check[] {
+  return [...CHECKS, ...(fromFile ? [] : [checkAdvertised]), ...LATER_CHECKS];
 }
 
 /**
@@ -54,9 +60,12 @@ const LOG_LEVELS = new Set([
   'fatal',
 ]);
 
-const checkLogging: Check = (settings) => {
+const checkLogger: Check = (settings) => {
   const logger = settings.get('logger');
   if (logger !== 'zap') throw new Error(`unknown logger option ${quoteGo(logger)}`);
+};
+
+const checkLogOutputs: Check = (settings) => {
   const outputs = settings.get('log-outputs');
   if (outputs.length > 1 && outputs.includes('default')) {
     throw new Error('multi logoutput for "default" is not supported yet');
@@ -70,13 +79,18 @@ const checkLogging: Check = (settings) => {
   if (settings.get('enable-log-rotation')) {
     parseLogRotation(settings.get('log-rotation-config-json'), outputs);
   }
-  parseAudit(settings);
+};
+
+const checkLogLevel: Check = (settings) => {
   const level = settings.get('log-level');
   if (!LOG_LEVELS.has(level.toLowerCase())) {
     throw new Error(
       `unrecognized level: ${quoteGo(level)} (--log-level must be debug, info, warn, error, panic or fatal)`,
     );
   }
+};
+
+const checkLogFormat: Check = (settings) => {
   const format = settings.get('log-format');
   if (format !== 'json' && format !== 'console') {
     throw new Error(`unknown log format: ${format}, supported values json, console`);
@@ -84,11 +98,9 @@ const checkLogging: Check = (settings) => {
 };
 
 const checkBindUrls =
-  (...names: FlagName<'string'>[]): Check =>
+  (name: FlagName<'string'>): Check =>
   (settings) => {
-    for (const name of names) {
-      for (const url of settings.urls(name)) checkBindUrl(url);
-    }
+    for (const url of settings.urls(name)) checkBindUrl(url);
   };
 
 function checkBindUrl(url: MemberUrl): void {
@@ -114,21 +126,15 @@ const checkSinglePort: Check = (settings, warn) => {
   warn('Running http and grpc server on single port. This is not recommended for production.');
 };
 
-const checkAdvertisedHosts: Check = (settings) => {
-  for (const [name, shape] of [
-    ['initial-advertise-peer-urls', '"host:port"'],
-    [
-      'advertise-client-urls',
-      'in the format "host:port", "unix:/path/to/socket" or "unixs:/path/to/socket"',
-    ],
-  ] as const) {
+const checkAdvertisedHosts =
+  (name: FlagName<'string'>, shape: string): Check =>
+  (settings) => {
     const urls = settings.urls(name);
     const bad = urls.find(hasNoHost);
-    if (bad === undefined) continue;
+    if (bad === undefined) return;
     const list = `[${urls.map(({ text }) => quoteGo(text)).join(' ')}]`;
     throw new Error(`--${name} ${list} must be ${shape} (unexpected empty host (${bad.text}))`);
-  }
-};
+  };
 
 function hasNoHost(url: MemberUrl): boolean {
   return !url.scheme.startsWith('unix') && splitHostPort(url.host).host === '';
@@ -238,16 +244,20 @@ const checkName: Check = (settings, warn) => {
 
 const TLS_VERSIONS = ['TLS1.2', 'TLS1.3'];
 
-const checkTlsVersions: Check = (settings) => {
-  const lowest = settings.get('tls-min-version');
-  const highest = settings.get('tls-max-version');
-  for (const version of [lowest, highest]) {
+const checkTlsVersion =
+  (name: FlagName<'string'>): Check =>
+  (settings) => {
+    const version = settings.get(name);
     if (version !== '' && !TLS_VERSIONS.includes(version)) {
       throw new Error(
         `unexpected TLS version ${quoteGo(version)} (must be one of: ${TLS_VERSIONS.join(', ')})`,
       );
     }
-  }
+  };
+
+const checkTlsVersions: Check = (settings) => {
+  const lowest = settings.get('tls-min-version');
+  const highest = settings.get('tls-max-version');
   if (highest !== '' && lowest > highest) {
     throw new Error(`min version (${lowest}) is greater than max version (${highest})`);
   }
@@ -261,11 +271,21 @@ const checkTlsVersions: Check = (settings) => {
  * and the next one.
  */
 const CHECKS: readonly Check[] = [
-  checkLogging,
-  checkBindUrls('listen-peer-urls', 'listen-client-urls', 'listen-client-http-urls'),
+  checkLogger,
+  checkLogOutputs,
+  parseAudit,
+  checkLogLevel,
+  checkLogFormat,
+  checkBindUrls('listen-peer-urls'),
+  checkBindUrls('listen-client-urls'),
+  checkBindUrls('listen-client-http-urls'),
   checkSinglePort,
   checkBindUrls('listen-metrics-urls'),
-  checkAdvertisedHosts,
+  checkAdvertisedHosts('initial-advertise-peer-urls', '"host:port"'),
+  checkAdvertisedHosts(
+    'advertise-client-urls',
+    'in the format "host:port", "unix:/path/to/socket" or "unixs:/path/to/socket"',
+  ),
   checkClusterState,
   checkBootstrapSource,
   checkDiscovery,
@@ -278,6 +298,8 @@ const LATER_CHECKS: readonly Check[] = [
   checkLeaseGates,
   checkHashTime,
   checkName,
+  checkTlsVersion('tls-min-version'),
+  checkTlsVersion('tls-max-version'),
   checkTlsVersions,
   checkThreads,
 ];

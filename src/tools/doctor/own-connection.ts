@@ -7,6 +7,13 @@ import { fileOf, isOn, urlsOf } from './settings.js';
 import type { SettingsFacts } from './start-facts.js';
 import { isWildcard, urlParts, urlText } from './urls.js';
 
+const DEFAULT_ENDPOINT = '127.0.0.1:2379';
+
+export interface GuessedEndpoint {
+  readonly endpoint: string;
+  readonly settings: SettingsFacts;
+}
+
 /** The values of the connection flags; those that the settings do not tell are absent. */
 interface OwnConnection {
   endpoints?: string[];
@@ -68,4 +75,14 @@ export function publishedUrls(settings: SettingsFacts): readonly string[] {
 export function isOutOfReach(settings: SettingsFacts): boolean {
   const isInContainer = settings.volumes !== undefined && !settings.isOfThisMachine;
   return isInContainer && publishedUrls(settings).length === 0;
+}
+
+/**
+ * Returns the endpoints that are only worth a try: those of Docker containers whose client port is
+ * not known to be published. What they advertise may be an address in their own network.
+ */
+export function guessedEndpoints(all: readonly SettingsFacts[]): readonly GuessedEndpoint[] {
+  return all
+    .filter((settings) => settings.publishedPorts !== undefined && isOutOfReach(settings))
+    .map((settings) => ({ endpoint: endpointOf(settings) ?? DEFAULT_ENDPOINT, settings }));
 }

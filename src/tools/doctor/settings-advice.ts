@@ -40,7 +40,9 @@ function written(syntax: SettingSyntax, name: string, value: string): string {
   if (syntax === 'variable') {
     return `ETCD_${name.toUpperCase().replaceAll('-', '_')}=${shellWord(value)}`;
   }
-  const scalar = /^[\w/][\w./:=,-]*[\w/]$|^\w$/.test(value) ? value : JSON.stringify(value);
+  // YAML takes a name such as `1` or `n` for a number or a boolean, which etcd refuses.
+  const isPlain = name !== 'name' && /^[\w/][\w./:=,-]*[\w/]$|^\w$/.test(value);
+  const scalar = isPlain ? value : JSON.stringify(value);
   const [, peer, key] = TLS_SETTING.exec(name) ?? [];
   if (key === undefined) return `${name}: ${scalar}`;
   return `${key}: ${scalar} under ${peer ? 'peer' : 'client'}-transport-security`;

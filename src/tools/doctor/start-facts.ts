@@ -43,6 +43,8 @@ export type Refusal =
       readonly kind: 'invalid';
       readonly setting: Setting | undefined;
       readonly text: string;
+      /** What a value in a configuration file should be, such as `a whole number`. */
+      readonly expected?: string | undefined;
       /** Whether another setting does its job, so that it only needs to be removed. */
       readonly isRedundant?: boolean | undefined;
     };
@@ -102,10 +104,17 @@ export interface NamedFile {
   readonly certificates?: readonly CertificateFacts[] | undefined;
 }
 
+/** A mounted file or directory that a container's user cannot use, unless its id is mapped. */
+export interface ClosedPath extends Pick<NamedFile, 'setting' | 'path' | 'obstacle'> {
+  /** `UID` or `UID:GID`. */
+  readonly user: string;
+}
+
 /** A directory of the machine that a container sees. */
 export interface Volume extends Mount {
   /** The name of its PersistentVolumeClaim. */
   readonly claim?: string | undefined;
+  readonly isReadOnly?: boolean | undefined;
   /** The line of the `hostPath`. */
   readonly line: number;
 }
@@ -150,6 +159,7 @@ export interface SettingsFacts {
    * path on this machine is unknown are left out.
    */
   readonly files: readonly NamedFile[];
+  readonly closedPaths?: readonly ClosedPath[];
   /** The `path` of this member's data directory in `Facts.directories`. */
   readonly directory?: string | undefined;
   /** The IP addresses of each host name in its URLs, and whether they belong to this machine. */

@@ -27,6 +27,7 @@ interface PodVariable {
 }
 
 interface PodMount extends Mount {
+  readonly isReadOnly: boolean;
   /** The name of the volume's PersistentVolumeClaim. */
   readonly claim: string | undefined;
   readonly path: FieldPath;
@@ -121,6 +122,7 @@ function mountOf(pod: PlainValue, mount: PlainValue, values: Values): PodMount {
   return {
     mountPath: posix.resolve('/', textAt(mount, 'mountPath') ?? ''),
     hostPath: root && !subPath.includes('$(') ? posix.join(root, subPath, '.') : undefined,
+    isReadOnly: String(valueAt(mount, 'readOnly')) === 'true',
     claim: textAt(volumes[at], 'persistentVolumeClaim', 'claimName'),
     path: ['spec', 'volumes', at, 'hostPath', 'path'],
   };

@@ -25,7 +25,7 @@ function followed(flags: Flags, verdict: Verdict | undefined): Flags {
 describe.each(Object.entries(FORMS))('settings as a %s', (_form, format) => {
   it.each<[string, (flags: Flags) => Flags, string]>([
     ['a heartbeat too slow for the election', () => ({ 'heartbeat-interval': '500' }), 'times'],
-    ['a name that --initial-cluster lacks', () => ({ name: 'n' }), '--name'],
+    ['a name that --initial-cluster lacks', () => ({ name: 'other' }), '--name'],
     [
       'a URL without a scheme',
       (flags) => ({ 'listen-peer-urls': String(flags['listen-peer-urls']).slice(7) }),
@@ -186,6 +186,43 @@ it('a size or a time with a unit that etcd lacks is converted, not dropped', asy
       { setting, value },
     ]);
   }
+});
+
+it('a number for a string in a configuration file gets quotes, unless etcdkit reads it', async () => {
+  const { root, flags, write, doctor } = await stoppedMember();
+  const configure = (line: string) => write('etcd.yaml', FORMS.configuration(flags) + line);
+  const file = await configure('auto-compaction-retention: 1');
+  const examine = async (program: string) => {
+    const unit = await write(
+      'etcd.service',
+      `[Service]\nExecStart=${program} --config-file ${file}`,
+    );
+    return (await doctor([`--settings=${unit}`])).first;
+  };
+  expect((await examine('etcdkit serve'))?.title).toEqual(NOT_FOUND);
+  const advice = (await examine('etcd'))?.next[0]?.text ?? '';
+  expect(advice).toMatch(/line 8, .* auto-compaction-retention as a string in quotes: "1"$/);
+
+  const isRefused = async () =>
+    (await doctor([`--settings=${file}`])).all.includes('cannot unmarshal');
+  expect(await isRefused()).toBe(true);
+  await configure(`auto-compaction-retention: ${advice.split(' ').at(-1)}`);
+  expect(await isRefused()).toBe(false);
+
+  await configure('auto-compaction-retention: 1');
+  await (await startEtcd({ storage: { directory: join(root, 'm') }, flags: ['--name=m'] })).stop();
+  expect(await isRefused()).toBe(false);
+});
+
+it('a key that only some releases refuse is not checked if the release is unknown', async () => {
+  const { flags, write, doctor } = await stoppedMember();
+  const file = await write(
+    'etcd.yaml',
+    FORMS.configuration({ ...flags, 'corrupt-check-time': '1h' }),
+  );
+  const { first } = await doctor([`--settings=${file}`]);
+  expect(first?.title).toEqual(NOT_FOUND);
+  expect(first?.evidence.join()).toMatch(/not checked in its settings: .*corrupt-check-time/);
 });
 
 it('a unit is refused for a switch with a separate value, and for a missing file of variables', async () => {

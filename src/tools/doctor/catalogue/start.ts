@@ -16,7 +16,7 @@ export const START_VERDICTS = {
   'file-unusable': {
     severity: 'critical',
     summary:
-      "A certificate, key or directory is missing, in no volume of the pod, or inaccessible to the member's user, or a key does not match its certificate",
+      "A certificate, key or directory is missing, in no volume of the pod, mounted read-only, or inaccessible to the member's user, or a key does not match its certificate",
     remedy: 'gives it to the user, or replaces it',
   },
   'directory-unused': {

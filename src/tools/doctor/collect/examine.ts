@@ -12,9 +12,11 @@ import { RpcError } from '../../../protocol/proto/errors.js';
 import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import { parseCertificates } from '../../../protocol/tls/key-pair.js';
 import { ClusterSource } from '../../sources/cluster-source.js';
-import type { DirectoryFacts, Facts, PortFacts } from '../facts.js';
+import type { DirectoryFacts, Facts, PortFacts, ServerFacts } from '../facts.js';
 import { isDown, nameOf } from '../member-state.js';
-import { initialCluster, urlsOf } from '../settings.js';
+import type { GuessedEndpoint } from '../own-connection.js';
+import { initialCluster, textOf, urlsOf } from '../settings.js';
+import { shareAddress } from '../urls.js';
 import { examineCluster } from './examine-cluster.js';
 import type { ExaminedLogs } from './examine-logs.js';
 import type { ClusterAccess } from './examined-server.js';
@@ -27,6 +29,8 @@ import { terminatingNamespaces } from './terminating-namespaces.js';
 export interface ExamineOptions extends ExaminedLogs {
   /** Empty if only directories or logs are examined. */
   readonly endpoints: readonly string[];
+  /** Those of `endpoints` that may not lead to their member. */
+  readonly guesses?: readonly GuessedEndpoint[];
   readonly directories: readonly DirectoryFacts[];
   readonly connectionFlags: readonly string[];
   readonly access: ClusterAccess;
@@ -67,6 +71,7 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     ranges: undefined,
     directories,
     ...cluster,
+    servers: withoutFailedGuesses(cluster.servers, options, omissions),
     ports,
     peers: ports.flatMap(({ role, url, certificate }) =>
       role === 'peer' && certificate ? { endpoint: url, certificate } : [],
@@ -111,6 +116,29 @@ function surveyNamedPorts(survey: PortSurvey, options: ExamineOptions): void {
       ask(urlsOf(each, name), 'client');
     }
   }
+}
+
+/** Silence at a guessed endpoint says nothing about the member, so it is an omission and no fact. */
+function withoutFailedGuesses(
+  servers: readonly ServerFacts[],
+  { guesses = [], directories }: ExamineOptions,
+  omissions: Omissions,
+): readonly ServerFacts[] {
+  return servers.filter(({ endpoint, failure, memberId }) => {
+    const { settings } = guesses.find((guess) => shareAddress([guess.endpoint], [endpoint])) ?? {};
+    const isUnreached = ['dns', 'proxy', 'tcp', 'deadline'].includes(failure?.layer ?? '');
+    // A data directory that nothing has locked shows that the member is stopped.
+    const isStopped = directories.some(
+      ({ path, isInUse }) => path === settings?.directory && !isInUse,
+    );
+    if (settings === undefined || !isUnreached || isStopped || memberId !== undefined) return true;
+    const name = textOf(settings, 'name') ?? 'the member';
+    omissions.add(
+      `whether ${name} runs: no port of this machine is known to lead into its container. Add --endpoints or --log, or give the output of \`docker inspect\` to --settings`,
+      true,
+    );
+    return false;
+  });
 }
 
 function clientCertificateOf({ tls }: ClusterAccess): Facts['clientCertificate'] {

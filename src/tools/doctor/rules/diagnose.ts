@@ -22,6 +22,7 @@ import { emptyDirectories, failedJoin } from './joining.js';
 import { differentKeys } from './keys.js';
 import { loggedTrouble, withLogLine } from './logged-trouble.js';
 import { mismatchedDatabases } from './mismatched-database.js';
+import { closedMounts, readOnlyMounts } from './mounts.js';
 import { stuckNamespaces } from './namespaces.js';
 import { invalidLimits, noisyClient, refusingRules } from './noisy-client.js';
 import { refusedCertificates } from './peer-certificates.js';
@@ -44,7 +45,9 @@ import { v2Keys, versionStep, versions } from './versions.js';
  */
 const LOCAL_CAUSES: readonly Rule[] = [
   expiredCertificates,
-  ...[misreadSettings, refusedSettings, unusableFiles, leftForce].map(forEachSubject),
+  ...[misreadSettings, refusedSettings, unusableFiles, readOnlyMounts, closedMounts, leftForce].map(
+    forEachSubject,
+  ),
 ];
 /**
  * The further rules that find why a member does not start or is cut off, in the order in which etcd

@@ -68,16 +68,14 @@ function fileRemedy(subject: Subject, settings: SettingsFacts, file: NamedFile):
       text: `In ${settings.file}, mount ${dirname(path)} with a hostPath volume, or correct --${setting}`,
     };
   }
-  return fault === 'denied'
-    ? permissionStep(settings, file)
-    : replacementStep(subject, settings, file);
+  if (fault !== 'denied') return replacementStep(subject, settings, file);
+  const { uid, gids = [] } = settings.account ?? {};
+  return permissionStep([uid, ...gids.slice(0, 1)].join(':'), file);
 }
 
 /** Returns the step that gives the member's user access to a file or directory. */
-function permissionStep({ account }: SettingsFacts, file: NamedFile): Step {
+export function permissionStep(owner: string, file: NamedFile): Step {
   const { setting, path, obstacle = path } = file;
-  const { uid, gids = [] } = account ?? {};
-  const owner = [uid, ...gids.slice(0, 1)].join(':');
   const isDirectory = setting.endsWith('-dir');
   const isObstacleAbove = path.startsWith(`${obstacle}/`);
   if (isDirectory && !isObstacleAbove) {

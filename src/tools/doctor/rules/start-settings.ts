@@ -124,7 +124,7 @@ function remedies(subject: Subject, settings: SettingsFacts): readonly Step[] {
 function correction(
   subject: Subject,
   settings: SettingsFacts,
-  { text, setting, isRedundant }: Extract<Refusal, { kind: 'invalid' }>,
+  { text, setting, isRedundant, expected }: Extract<Refusal, { kind: 'invalid' }>,
 ): readonly Step[] {
   if (isRedundant && setting !== undefined) return [removeStep(subject, setting)];
   const derived = settingForMessage(subject, settings, text);
@@ -133,7 +133,10 @@ function correction(
   const value = intendedValue(settings, setting, text);
   if (value !== undefined) return setSteps(subject, setting.name, value);
 
-  const correct = `In ${editPlace(subject, setting)}, correct ${setting.spelling}`;
+  const place = editPlace(subject, setting);
+  if (expected !== undefined)
+    return [{ text: `In ${place}, write the value of ${setting.spelling} as ${expected}` }];
+  const correct = `In ${place}, correct ${setting.spelling}`;
   // Do not offer to remove a setting that names the member, its files or its addresses. The start
   // would then succeed with the default, but as another member or with other data.
   const isEssential = /^(name|.*-dir|initial-.*|.*-urls|.*-file)$/.test(setting.name);

@@ -1,11 +1,15 @@
-/** Reads the services of a Compose file, with the `.env` and the override file beside it. */
+/**
+ * Reads the services of a Compose file, with the `.env` and the override file beside it. For all that
+ * it does not read exactly, it asks for Compose's own result.
+ */
 
 import { basename, dirname, join, resolve } from 'node:path';
 import { isPlainList, type PlainValue } from '../../../../base/plain-value.js';
 import type { Fs } from '../../../../base/platform/files/fs.js';
+import { ToolError } from '../../../../base/tool-error.js';
 import { listAt, objectAt, textAt, valueAt } from '../../../decoding/object-fields.js';
-import { replaceVariables } from '../../../pods/pod-spec.js';
-import type { Platform } from '../../start-facts.js';
+import type { Platform, Volume } from '../../start-facts.js';
+import { interpolate } from './compose-interpolation.js';
 import { launchOfContainer, variableOf, volumeOf } from './container.js';
 import { commandsIn, type Launch, readText, type Variable, type Word } from './launch.js';
 import { documentsIn, type Located, within } from './located-yaml.js';
@@ -17,26 +21,47 @@ const OVERRIDES = ['compose', 'docker-compose'].flatMap((name) => [
   `${name}.override.yml`,
   `${name}.override.yaml`,
 ]);
+const QUOTED = /"[^"]*"|'[^']*'/g;
+/** In these fields, a reference that stays in a value makes only that value unknown. */
+const SEPARATE_VALUES = ['environment', 'command', 'ports', 'user'];
 const NULL = /^(|~|null)$/;
 
-/** Returns a launch for each service that runs etcd. */
-export async function launchesOfCompose(fs: Fs, document: Located): Promise<Launch[]> {
-  const names = Object.keys(objectAt(document.value, 'services'));
-  if (names.length === 0) return [];
+const REQUEST = 'save the output of `docker compose config`, and give that to --settings';
+
+/**
+ * Returns a launch for each service that runs etcd.
+ * @param text the whole file of `document`
+ * @throws ToolError if Compose merges the file in a way that may replace any of its values
+ */
+export async function launchesOfCompose(
+  fs: Fs,
+  document: Located,
+  text: string,
+): Promise<Launch[]> {
+  if (Object.keys(objectAt(document.value, 'services')).length === 0) return [];
   const { file } = document.placeOf();
   const override = await overrideOf(fs, file);
   const documents = [document, ...override.documents];
   const dotEnv = join(dirname(file), '.env');
   const outer = shellVariables(dotEnv, (await readText(fs, dotEnv)) ?? '');
+  const merging = unreadMerging(file, text, override.text, outer);
+  if (merging !== undefined) {
+    throw new ToolError('invalid-input', `${file} was not checked, because of ${merging}`, {
+      hint: REQUEST,
+    });
+  }
+  const hasInclude = documents.some(({ value }) => valueAt(value, 'include') !== undefined);
+  const gaps = hasInclude ? ['what "include" adds'] : [];
   // The output of `docker compose config` may come through a pipe, which no command can name.
   const isPiped = (await fs.readPipe?.(file)) !== undefined;
   const files = isPiped ? [] : documents.map((each) => each.placeOf().file);
+  const names = new Set(documents.flatMap(({ value }) => Object.keys(objectAt(value, 'services'))));
   const launches: Launch[] = [];
   for (const name of names) {
     const layers = documents.map((each) =>
       within(each, ['services', name], objectAt(each.value, 'services', name)),
     );
-    const service = new Service(layers, outer, dirname(file), override.gaps);
+    const service = new Service(layers, outer, dirname(file), gaps);
     const launch = await service.launch(fs, { kind: 'compose', service: name, files });
     if (launch !== undefined) launches.push(launch);
   }
@@ -48,10 +73,41 @@ async function overrideOf(fs: Fs, file: string) {
     const path = join(dirname(file), name);
     const text = await readText(fs, path);
     if (text === undefined) continue;
-    const gaps = /\s!(reset|override)\b/.test(text) ? [`!reset and !override in ${path}`] : [];
-    return { documents: [...documentsIn(path, text)], gaps };
+    return { documents: [...documentsIn(path, text)], text };
   }
-  return { documents: [], gaps: [] };
+  return { documents: [], text: '' };
+}
+
+function unreadMerging(
+  file: string,
+  text: string,
+  overrideText: string,
+  outer: readonly Variable[],
+): string | undefined {
+  if (/^[^#\n]*\s!(reset|override)\b/m.test(`${text}\n${overrideText}`))
+    return '!reset or !override';
+  const documents = [...documentsIn(file, text)].filter(({ value }) => valueAt(value, 'services'));
+  if (documents.length > 1) return 'its several documents';
+  // A file of another name may be the output of `docker compose config`, saved beside the `.env`.
+  const hasFileList =
+    DEFAULT_NAME.test(basename(file)) && outer.some(({ name }) => name === 'COMPOSE_FILE');
+  return hasFileList ? 'COMPOSE_FILE in the .env beside it' : undefined;
+}
+
+/** Turns an item in the long syntax of a field into the short one. */
+function shortSyntax(field: string, item: PlainValue): string {
+  if (typeof item === 'string') return item;
+  const part = (name: string): string => textAt(item, name) ?? '';
+  switch (field) {
+    case 'ports':
+      return `${part('host_ip')}:${part('published')}:${part('target')}/${part('protocol') || 'tcp'}`;
+    case 'volumes':
+      return `${part('source')}:${part('target')}:${part('read_only') === 'true' ? 'ro' : 'rw'}`;
+    case 'env_file':
+      return part('path');
+    default:
+      return part('target');
+  }
 }
 
 /** One service. Each file is a layer that adds to those before it. */
@@ -61,6 +117,8 @@ class Service {
   readonly #outer: readonly Variable[];
   readonly #directory: string;
   readonly #gaps: Set<string>;
+  /** Whether Compose knows a single value that we do not. Unlike a gap, that affects no other. */
+  #hasUnknownValue = false;
 
   constructor(
     layers: readonly Located[],
@@ -75,12 +133,9 @@ class Service {
   }
 
   async launch(fs: Fs, platform: Platform): Promise<Launch | undefined> {
-    for (const field of ['extends', 'volumes_from']) {
-      if (this.#layerWith(field) !== undefined) this.#gaps.add(`what "${field}" adds`);
-    }
-    const volumes = this.#items('volumes', ['source', 'target']).map((word) =>
-      volumeOf(word, this.#directory),
-    );
+    if (this.#layerWith('extends')) this.#gaps.add('what "extends" adds');
+    // Compose leaves this to Docker, so its output would not tell more.
+    const gapsOfDocker = this.#layerWith('volumes_from') ? ['what "volumes_from" adds'] : [];
     const [first] = this.#layers as [Located];
     return launchOfContainer({
       platform,
@@ -88,30 +143,42 @@ class Service {
       entrypoint: this.#commandLine('entrypoint'),
       command: this.#commandLine('command'),
       variables: await this.#variables(fs),
-      // A later volume replaces an earlier one at the same path.
-      volumes: [...new Map(volumes.map((each) => [each.mountPath, each])).values()],
+      volumes: this.#volumes(),
+      user: {
+        name: this.#items('user').at(-1)?.text,
+        groups: this.#items('group_add').map(({ text }) => text),
+        namespace: this.#items('userns_mode').at(-1)?.text,
+      },
       network: this.#items('network_mode').at(-1)?.text,
-      ports: this.#items('ports', ['host_ip', 'published', 'target']).map(({ text }) => text),
-      gaps: [...this.#gaps],
+      ports: this.#items('ports').map(({ text }) => text),
+      gaps: [...this.#gaps, ...gapsOfDocker],
+      request: this.#gaps.size > 0 || this.#hasUnknownValue ? REQUEST : undefined,
     });
+  }
+
+  #volumes(): Volume[] {
+    // These cover what a volume has at the same path.
+    const covers = ['tmpfs', 'configs', 'secrets']
+      .flatMap((field) => this.#items(field))
+      .filter(({ text }) => text.startsWith('/'));
+    const items = [...this.#items('volumes'), ...covers];
+    if (items.some(({ text }) => text.startsWith('~'))) this.#hasUnknownValue = true;
+    const volumes = items.map((word) => volumeOf(word, this.#directory));
+    // A later volume replaces an earlier one at the same path.
+    return [...new Map(volumes.map((each) => [each.mountPath, each])).values()];
   }
 
   #layerWith(field: string): Located | undefined {
     return this.#layers.findLast(({ value }) => valueAt(value, field) !== undefined);
   }
 
-  /**
-   * Returns the items of a field, which may be a list or a single text.
-   * @param parts the fields of an item in the long syntax, which the short one joins with colons
-   */
-  #items(field: string, parts: readonly string[] = [], layers = this.#layers): Word[] {
-    const short = (item: PlainValue) =>
-      typeof item === 'string' ? item : parts.map((part) => textAt(item, part)).join(':');
+  /** Returns the items of a field, which may be a list or a single text. */
+  #items(field: string, layers = this.#layers): Word[] {
     return layers.flatMap(({ value, placeOf }) => {
       const single = textAt(value, field) ?? '';
       const items = NULL.test(single) ? listAt(value, field) : [single];
       return items.map((item, at) => {
-        return { text: this.#interpolated(short(item)), ...placeOf(field, at) };
+        return { text: this.#interpolated(field, shortSyntax(field, item)), ...placeOf(field, at) };
       });
     });
   }
@@ -120,45 +187,54 @@ class Service {
   #commandLine(field: string): Word[] {
     const layer = this.#layerWith(field);
     if (layer === undefined) return [];
-    const items = this.#items(field, [], [layer]);
+    const items = this.#items(field, [layer]);
     if (isPlainList(valueAt(layer.value, field))) return items;
-    if (items.some(({ text }) => /\\\s|\s#/.test(text))) {
+    if (items.some(({ text }) => /\\\s|\s#|[;&|<>]/.test(text.replace(QUOTED, '')))) {
       this.#gaps.add(
-        `the backslashes or comments in "${field}", which Compose does not read as a shell does`,
+        `the backslashes, comments or operators in "${field}", which Compose does not read as a shell does`,
       );
     }
     return items.flatMap((item) => commandsIn(item.text, item).flat());
   }
 
   async #variables(fs: Fs): Promise<Variable[]> {
+    const files = this.#layers.flatMap(({ value }) => listAt(value, 'env_file'));
+    if (files.some((file) => textAt(file, 'format'))) this.#gaps.add('the "format" of "env_file"');
     const fromFiles: Variable[][] = [];
-    for (const item of this.#items('env_file', ['path'])) {
+    for (const item of this.#items('env_file')) {
       const path = resolve(this.#directory, item.text);
       const text = await readText(fs, path);
       if (text === undefined) this.#gaps.add(`the variables in ${path}`);
       else fromFiles.push(shellVariables(path, text));
     }
     const assignments = this.#layers.flatMap((layer) => [
-      ...this.#items('environment', [], [layer]),
+      ...this.#items('environment', [layer]),
       ...Object.entries(objectAt(layer.value, 'environment')).map(([name, value]) => ({
-        text: NULL.test(String(value)) ? name : `${name}=${this.#interpolated(String(value))}`,
+        text: NULL.test(String(value))
+          ? name
+          : `${name}=${this.#interpolated('environment', String(value))}`,
         ...layer.placeOf('environment', name),
       })),
     ]);
-    return [...fromFiles.flat(), ...assignments.map((word) => variableOf(word, this.#outer))];
+    const variables = [
+      ...fromFiles.flat(),
+      ...assignments.map((word) => variableOf(word, this.#outer)),
+    ];
+    const hasReference = fromFiles.flat().some(({ value }) => value?.includes('$'));
+    // Only a list counts: Compose's own output has a map, with null for a variable that is not set.
+    const isFromShell = this.#items('environment').some(
+      (word) => variableOf(word, this.#outer).value === undefined,
+    );
+    if (hasReference || isFromShell) this.#hasUnknownValue = true;
+    return variables;
   }
 
-  /** Replaces `$NAME`, `${NAME}` and `${NAME:-default}` with what `.env` has. */
-  #interpolated(text: string): string {
-    return replaceVariables(text, /\$\$|\$(\w+)|\$\{(\w[^${}]*)\}/g, (expression) => {
-      if (expression === '') return '$';
-      const [, name, colon, operator, argument] = /^(\w+)(:?)([-+?]?)(.*)$/s.exec(expression) ?? [];
-      const value = this.#outer.findLast((each) => each.name === name)?.value;
-      if (value === undefined)
-        this.#gaps.add(`the value of $${name} in the shell that ran Compose`);
-      const isSet = colon ? Boolean(value) : value !== undefined;
-      if (operator === '+') return isSet ? argument : '';
-      return operator === '-' && !isSet ? argument : value;
-    });
+  #interpolated(field: string, written: string): string {
+    const { text, unknown, assumedUnset } = interpolate(written, this.#outer);
+    if (unknown.length > 0) this.#hasUnknownValue = true;
+    const doubtful = SEPARATE_VALUES.includes(field) ? assumedUnset : [...assumedUnset, ...unknown];
+    for (const name of doubtful)
+      this.#gaps.add(`the value of $${name} in the shell that ran Compose`);
+    return text;
   }
 }

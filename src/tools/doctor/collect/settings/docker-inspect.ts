@@ -18,7 +18,11 @@ export function launchesOfInspection(document: Located): Launch[] {
     listAt(value, ...path).map((text, at) => ({ text: String(text), ...placeOf(...path, at) }));
   // `Path` and `Args` are what really runs: the entry point and the command together.
   const program = textAt(value, 'Path');
-  const bindings = objectAt(value, 'HostConfig', 'PortBindings');
+  // A running container also has the ports that Docker has chosen for it.
+  const bindings = {
+    ...objectAt(value, 'HostConfig', 'PortBindings'),
+    ...objectAt(value, 'NetworkSettings', 'Ports'),
+  };
   const launch = launchOfContainer({
     platform: platformOfContainer(value),
     image: { text: textAt(value, 'Config', 'Image') ?? '', ...placeOf('Config', 'Image') },
@@ -27,8 +31,16 @@ export function launchesOfInspection(document: Located): Launch[] {
     variables: words('Config', 'Env').map((word) => variableOf(word)),
     volumes: listAt(value, 'Mounts').map((mount, at) => {
       const text = `${textAt(mount, 'Source') ?? ''}:${textAt(mount, 'Destination')}`;
-      return volumeOf({ text, ...placeOf('Mounts', at) });
+      return {
+        ...volumeOf({ text, ...placeOf('Mounts', at) }),
+        isReadOnly: textAt(mount, 'RW') === 'false',
+      };
     }),
+    user: {
+      name: textAt(value, 'Config', 'User'),
+      groups: listAt(value, 'HostConfig', 'GroupAdd').map(String),
+      namespace: textAt(value, 'HostConfig', 'UsernsMode'),
+    },
     network: textAt(value, 'HostConfig', 'NetworkMode'),
     ports: Object.keys(bindings).map((port) => {
       const [binding] = listAt(bindings, port);

@@ -38,6 +38,11 @@ export async function launchOfDockerRun(
     command,
     variables: [...fromFiles.flat(), ...all('-e', '--env').map((each) => variableOf(each, outer))],
     volumes: volumes.map((each) => volumeOf(each)),
+    user: {
+      name: all('-u', '--user').at(-1)?.text,
+      groups: all('--group-add').map(({ text }) => text),
+      namespace: all('--userns', '--uidmap').at(-1)?.text,
+    },
     network: all('--net', '--network').at(-1)?.text,
     ports: all('-p', '--publish').map(({ text }) => text),
     gaps,
@@ -59,9 +64,10 @@ function splitOptions(words: readonly Word[]) {
   return { options, rest: words.slice(at) };
 }
 
-/** Turns `type=bind,source=A,target=B` into `A:B`. */
+/** Turns `type=bind,source=A,target=B` into `A:B:rw`. */
 function shortMount(word: Word): Word {
   const source = /(?:^|,)(?:source|src)=([^,]*)/.exec(word.text)?.[1] ?? '';
   const target = /(?:^|,)(?:target|destination|dst)=([^,]*)/.exec(word.text)?.[1] ?? '';
-  return { ...word, text: `${source}:${target}` };
+  const isReadOnly = /(^|,)(readonly|ro)(=(true|1))?(,|$)/.test(word.text);
+  return { ...word, text: `${source}:${target}:${isReadOnly ? 'ro' : 'rw'}` };
 }

@@ -16,8 +16,10 @@ import type { Fs } from '../../../../base/platform/files/fs.js';
 import { ownershipOf } from '../../../../base/platform/files/ownership.js';
 import { hostAddresses } from '../../../../base/platform/network/host-addresses.js';
 import { nodeClock } from '../../../../base/platform/time/node-clock.js';
+import { OWN_DATABASE } from '../../../../member/database-choice/choose-database.js';
 import { certificateFacts } from '../../../../protocol/tls/certificate-facts.js';
 import { loadKeyPair, parseCertificates } from '../../../../protocol/tls/key-pair.js';
+import { snapDirectoryOf } from '../../../../storage/offline/log-directory.js';
 import { volumeAt } from '../../../pods/volumes.js';
 import {
   fileOf,
@@ -29,6 +31,7 @@ import {
 } from '../../settings.js';
 import type { NamedFile, SettingsFacts } from '../../start-facts.js';
 import { urlParts } from '../../urls.js';
+import { containerAccess } from './container-access.js';
 import { type Launch, readSmallFile } from './launch.js';
 import {
   checkSettings,
@@ -67,16 +70,8 @@ export async function examineSettings(
   { fs, knowledge, loggedVersion, omissions }: SettingsOptions,
 ): Promise<SettingsFacts> {
   const { file, home, launch } = written;
-  const {
-    form,
-    program,
-    image,
-    volumes,
-    platform,
-    gaps = [],
-    misreadings,
-    publishedPorts,
-  } = launch;
+  const { form, image, volumes, platform, gaps = [], misreadings, publishedPorts } = launch;
+  const program = await programOf(fs, written);
   const version = program === 'etcd' ? (versionInTag(image?.name) ?? loggedVersion) : undefined;
   const checked = checkSettings(written, version ?? program, knowledge);
   const hosts = await hostsOf(checked);
@@ -97,8 +92,10 @@ export async function examineSettings(
     omissions.add(`the files and ports that ${file} names: they are not on this machine`);
   }
   const located = isHere ? await locatedFiles(fs, launch, checked, files) : [];
+  const access = await containerAccess(launch, checked, files);
   const name = textOf(checked, 'name') ?? 'the member';
   for (const gap of gaps) omissions.add(`in the settings of ${name}: ${gap}`);
+  if (launch.request) omissions.add(`what only Compose knows of ${name}; ${launch.request}`);
   if ((isHere || volumes) && !located.some(({ setting }) => setting === 'data-dir')) {
     omissions.add(
       `the data directory in ${file}: it was not found on this machine; give it, or a copy, as an argument`,
@@ -107,11 +104,32 @@ export async function examineSettings(
   return {
     ...{ file, form, home, program, version, image, account, volumes, ...checked },
     ...{ platform, gaps, misreadings, publishedPorts },
+    unchecked: [...(checked.unchecked ?? []), ...access.unchecked],
+    closedPaths: access.closedPaths,
     isOfThisMachine: isHere && !launch.hasOwnNetwork,
     copies: platform?.kind === 'static-pod' ? await copiesOf(fs, file) : [],
     hosts,
     files: await withKeysChecked(fs, located),
   };
+}
+
+/** A configuration file alone does not say which server reads it, but its data directory does. */
+async function programOf(
+  fs: Fs,
+  { launch, configuration }: WrittenSettings,
+): Promise<Launch['program']> {
+  const directory = pathOf(
+    launch,
+    textOf({ settings: configuration?.keys ?? [] }, 'data-dir') ?? '',
+  );
+  if (launch.form !== 'configuration' || directory === undefined) return launch.program;
+  try {
+    return (await fs.stat(join(snapDirectoryOf(directory), OWN_DATABASE))) ? 'etcdkit' : 'etcd';
+  } catch (error) {
+    // These are reported when the directory itself is examined.
+    if (isErrno(error, 'EACCES', 'EPERM', 'ENOTDIR')) return launch.program;
+    throw error;
+  }
 }
 
 function isAbsent(fault: NamedFile['fault']): boolean {

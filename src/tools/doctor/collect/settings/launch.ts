@@ -22,6 +22,15 @@ export interface Variable extends Place {
   readonly value: string | undefined;
 }
 
+/** Whom a Docker container runs as, in the container's own terms. */
+export interface ContainerUser {
+  /** `USER[:GROUP]`, as names or ids; undefined or empty if the image chooses it. */
+  readonly name: string | undefined;
+  readonly groups: readonly string[];
+  /** The mode of `--userns`. */
+  readonly namespace: string | undefined;
+}
+
 /** How a member's program is started, according to one file. The values may be secrets. */
 export interface Launch
   extends Pick<
@@ -46,6 +55,10 @@ export interface Launch
   /** The user that the member runs as: a name or a numeric id. */
   readonly user?: string | undefined;
   readonly groups?: readonly string[];
+  /** Set for each Docker container, in place of `user`. */
+  readonly containerUser?: ContainerUser;
+  /** How to give the doctor the same settings in a form that it reads exactly. */
+  readonly request?: string | undefined;
   /** Whether its directories are given to that user before each start. */
   readonly preparesDirectories?: boolean;
   readonly hasOwnNetwork?: boolean;

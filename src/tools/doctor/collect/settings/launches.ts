@@ -54,7 +54,7 @@ async function launchesOfContainers(fs: Fs, file: string, text: string): Promise
     launches = launches.concat(
       launchesOfPods(document),
       launchesOfInspection(document),
-      await launchesOfCompose(fs, document),
+      await launchesOfCompose(fs, document, text),
     );
     if (launches.length > MAX_MEMBERS) {
       throw new ToolError('invalid-input', `${file} has more than ${MAX_MEMBERS} members`);

@@ -31,17 +31,29 @@ export interface SettingKnowledge {
   settingsInFile(
     bytes: Uint8Array,
   ): readonly { name: string | undefined; key: string; value: string; line: number }[];
-  /** Returns what a release of etcd 3 refuses, beyond what `refusalOf` finds. */
+  /** Returns what a release of etcd 3 refuses, beyond what the next two find. */
   refusalsOfRelease(
     values: ReadonlyMap<string, string>,
     minor: number,
     isInFile: boolean,
   ): readonly { name: string; text: string; isRedundant?: boolean }[];
-  /** Returns the error with which the server refuses a command line or a configuration file. */
-  refusalOf(
-    settings: readonly string[] | Uint8Array,
+  /**
+   * Returns the error with which the server refuses flags, whatever the unknown ones are.
+   * @param unknown the names of flags, or `others` for all that are not given
+   */
+  refusalOfFlags(
+    argv: readonly string[],
+    unknown: readonly string[] | 'others',
     release: string,
-  ): { text: string; line: number | undefined } | undefined;
+  ): StartError | undefined;
+  /** The same for a configuration file. The version of etcd must be known. */
+  refusalOfFile(bytes: Uint8Array, release: string): StartError | undefined;
+}
+
+interface StartError {
+  readonly text: string;
+  readonly line?: number | undefined;
+  readonly expected?: string | undefined;
 }
 
 /** A member's settings as its files have them, with their secrets. */
@@ -72,8 +84,7 @@ interface Configuration {
  * specifier of systemd (`%H`) or a template (`{{`).
  */
 const UNRESOLVED = /\$[({\w]|%[A-Za-z](?![\da-fA-F])|\{\{/;
-/** Errors about one value, which no further setting can mend. */
-const OF_ONE_VALUE = /^invalid (boolean )?value|^expected IP/;
+const RELEASES = ['3.4', '3.5', '3.6', '3.7'];
 
 /**
  * Reads the settings of each member that a file describes.
@@ -183,8 +194,10 @@ function configurationOf(file: string, bytes: Buffer | undefined, knowledge: Set
 }
 
 /** Returns where a path of the member is on this machine; undefined if that is not known. */
-export function pathOf({ volumes, workingDirectory }: Launch, path: string) {
+export function pathOf({ volumes, workingDirectory, containerUser }: Launch, path: string) {
   if (UNRESOLVED.test(path)) return undefined;
+  // Only the image of a Docker container tells its working directory.
+  if (containerUser !== undefined && !path.startsWith('/')) return undefined;
   if (volumes !== undefined) return pathOnMachine(volumes, path);
   if (isAbsolute(path)) return path;
   return workingDirectory === undefined ? undefined : join(workingDirectory, path);
@@ -239,7 +252,11 @@ export function checkSettings(
     };
   };
   const unknown = flags.filter((flag) => !isKnown(flag));
-  const shadowed = variables.filter(({ name }) => flags.some((flag) => flag.name === name));
+  // What a container takes from an unknown shell may be empty, which etcd takes for no variable.
+  const isSet = (variable: Setting) => launch.form !== 'container' || !isUnresolved(variable);
+  const shadowed = variables
+    .filter(isSet)
+    .filter(({ name }) => flags.some((flag) => flag.name === name));
   const refusals: Refusal[] = [
     ...unknown.map((flag): Refusal => {
       const setting = shown(flag);
@@ -256,9 +273,13 @@ export function checkSettings(
   const [stray] = strayWords;
   const invalid =
     stray && isWhole ? strayRefusal(stray) : invalidValue(written, inForce, release, knowledge);
-  if (invalid !== undefined && (isWhole || OF_ONE_VALUE.test(invalid.text))) {
+  if (invalid !== undefined) {
     const text = withoutSecrets(invalid.text, secretsOf(written));
-    refusals.push({ kind: 'invalid', setting: invalid.setting && shown(invalid.setting), text });
+    const setting = invalid.setting && shown(invalid.setting);
+    // After its colon, the description repeats the value, which may be a secret.
+    const isPublic = setting?.value !== undefined && setting.value === invalid.setting?.value;
+    const expected = isPublic ? invalid.expected : invalid.expected?.split(':')[0];
+    refusals.push({ kind: 'invalid', setting, text, expected });
   }
   for (const { setting, ...rest } of releaseRefusals(inForce, release, knowledge)) {
     const isReported = refusals.some((each) => each.setting?.name === setting?.name);
@@ -270,7 +291,10 @@ export function checkSettings(
     // A script may have its own use for variables that etcd does not know.
     ignored: isWhole ? ignored.map(shown) : [],
     refusals,
-    unchecked: uncheckedIn(inForce, release, knowledge),
+    unchecked: [
+      ...uncheckedIn(inForce, release, knowledge),
+      ...uncheckedInFile(written, release, knowledge),
+    ],
   };
 }
 
@@ -331,6 +355,7 @@ function successorFor({ name, value = '' }: Setting, release: string, knowledge:
 }
 
 interface Invalid {
+  readonly expected?: string | undefined;
   readonly isRedundant?: boolean;
   readonly text: string;
   readonly setting: Setting | undefined;
@@ -353,21 +378,22 @@ function strayRefusal({ text, line, precedingFlag }: StrayWord): Invalid {
  * setting that the error is about, if the message shows which that is.
  */
 function invalidValue(
-  { configuration, flags, variables, launch }: WrittenSettings,
+  written: WrittenSettings,
   inForce: readonly Setting[],
   release: string,
   knowledge: SettingKnowledge,
 ): Invalid | undefined {
+  const { configuration, flags, variables, launch } = written;
   if (configuration !== undefined && configuration.bytes === undefined) {
+    if (!isUnderstoodWhole(launch)) return undefined;
     const setting = settingOf({ settings: [...variables, ...flags] }, 'config-file');
     return { text: `open ${configuration.file}: no such file or directory`, setting };
   }
-  const known = inForce.filter((each) => !isUnresolved(each) && each.name !== 'config-file');
-  const argv = known.map(({ name, value }) => `--${name}=${value}`);
-  const { text, line } = knowledge.refusalOf(configuration?.bytes ?? argv, release) ?? {};
-  if (text === undefined) return undefined;
-  // The validation compares values with each other, so an error may be due to one that is unknown.
-  if (!configuration && known.length < inForce.length && !OF_ONE_VALUE.test(text)) return undefined;
+  const error = configuration
+    ? commonError(errorsOfFile(written, release, knowledge))
+    : errorOfFlags(launch, inForce, release, knowledge);
+  if (error === undefined) return undefined;
+  const { text, line, expected } = error;
   // A file of variables may be meant for a container, whose paths do not exist on this machine.
   if ((launch.form === 'variables' || launch.volumes) && /no such file/.test(text))
     return undefined;
@@ -375,8 +401,53 @@ function invalidValue(
   const isQuoted = ({ value = '' }: Setting) =>
     value.split(',').some((part) => text.includes(`"${part}"`) || text.includes(`(${part})`));
   const setting =
+    inForce.find(({ spelling }) => text.includes(`configYAML.${spelling} `)) ??
     inForce.find((each) => each.line === line) ??
     inForce.findLast(({ name }) => name === named) ??
     (named === undefined ? inForce.findLast(isQuoted) : undefined);
-  return { text, setting };
+  return { text, setting, expected };
+}
+
+function errorOfFlags(
+  launch: Launch,
+  inForce: readonly Setting[],
+  release: string,
+  knowledge: SettingKnowledge,
+): StartError | undefined {
+  const known = inForce.filter((each) => !isUnresolved(each) && each.name !== 'config-file');
+  const argv = known.map(({ name, value }) => `--${name}=${value}`);
+  const unresolved = inForce.filter(isUnresolved).map(({ name }) => name);
+  return knowledge.refusalOfFlags(argv, isUnderstoodWhole(launch) ? unresolved : 'others', release);
+}
+
+/** Returns what each release that the member may have says about its configuration file. */
+function errorsOfFile(
+  { configuration, launch }: WrittenSettings,
+  release: string,
+  knowledge: SettingKnowledge,
+): readonly (StartError | undefined)[] {
+  const { bytes, keys = [] } = configuration ?? {};
+  // A script may fill in a template.
+  const mayChange = !isUnderstoodWhole(launch) && keys.some(isUnresolved);
+  if (bytes === undefined || mayChange) return [];
+  const releases = release === 'etcd' ? RELEASES : [release];
+  return releases.map((each) => knowledge.refusalOfFile(bytes, each));
+}
+
+/** Returns an error only if no release starts. */
+function commonError(errors: readonly (StartError | undefined)[]): StartError | undefined {
+  return errors.includes(undefined) ? undefined : errors[0];
+}
+
+function uncheckedInFile(
+  written: WrittenSettings,
+  release: string,
+  knowledge: SettingKnowledge,
+): string[] {
+  const errors = errorsOfFile(written, release, knowledge);
+  const error = errors.find((each) => each !== undefined);
+  if (error === undefined || commonError(errors) !== undefined) return [];
+  const releases = RELEASES.filter((_, at) => errors[at] !== undefined).join(' or ');
+  const reason = withoutSecrets(error.text, secretsOf(written));
+  return [`whether it is etcd ${releases}, which would refuse its configuration file: ${reason}`];
 }
