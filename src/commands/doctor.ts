@@ -87,8 +87,8 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
         const { examine } = await import('../tools/doctor/collect/examine.js');
         const facts = await examine({ ...start, endpoints, directories, ...options });
         if (start.refusal && !facts.servers.some(({ status }) => status)) throw start.refusal;
-        const backupNotes = await contextBackups(connection.session, facts);
-        await this.#report({ ...facts, period }, backupNotes, flags);
+        const { notes, resets } = await contextBackups(connection.session, facts);
+        await this.#report({ ...facts, period, resets }, notes, flags);
       },
     );
   }

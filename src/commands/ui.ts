@@ -325,8 +325,11 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
           environment: this.terminal.environment,
         },
       });
-      const health = healthOfFacts(logs === undefined ? facts : withLogs(logs, facts));
-      const backups = await contextBackups(session, facts);
+      const { notes: backups, resets } = await contextBackups(session, facts);
+      const health = healthOfFacts({
+        ...(logs === undefined ? facts : withLogs(logs, facts)),
+        resets,
+      });
       return backups.length === 0 ? health : { ...health, backups };
     } finally {
       own.close();

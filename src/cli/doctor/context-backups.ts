@@ -1,13 +1,14 @@
+import type { BackupStatus } from '../../tools/doctor/backup-status.js';
 import type { Facts } from '../../tools/doctor/facts.js';
 import type { Session } from '../frame/connection/session.js';
 
-/** Returns sentences about the backups that the session's context names, if it names any. */
+/** Returns the state of the backups that the session's context names, if it names any. */
 export async function contextBackups(
   { context }: Session,
   { clusterId }: Facts,
-): Promise<readonly string[]> {
+): Promise<BackupStatus> {
   const locations = context?.backups;
-  if (typeof locations !== 'object') return [];
+  if (typeof locations !== 'object') return { notes: [], resets: [] };
   const { backupStatus } = await import('../../tools/doctor/backup-status.js');
   return backupStatus(locations, clusterId);
 }

@@ -1,46 +1,74 @@
 import { counted } from '../../base/counted.js';
 import { errorMessage } from '../../base/errors.js';
 import { clockWarning, type Inventory } from '../backup/inventory.js';
-import { lastDrillOf, problemOf } from '../backup/manifest.js';
+import { lastDrillOf, problemOf, type Verification } from '../backup/manifest.js';
 import { isoText, lengthText } from '../backup/period.js';
 import { inventoryWithin } from '../backup/stores/inventory-within.js';
 import { isBucket } from '../backup/stores/open-store.js';
 import { looksReset } from '../backup/timelines/reset.js';
+import type { DrilledReset } from './facts.js';
 
 /*
  * Says what the backups of a context can recover, and how their last drill went, for `doctor` and
- * the web UI. Only the manifests are read, so no decryption key is needed. The result is no
- * verdict: it does not change whether the cluster is healthy.
+ * the web UI. Only the manifests are read, so no decryption key is needed. Faults of the backups are
+ * notes, because the cluster is healthy in spite of them. A loss of its data is a verdict.
  */
 
 /** A bucket that does not answer must not hold up the diagnosis of an outage. */
 const MAX_WAIT_MILLIS = 15_000;
 
-/**
- * Returns sentences about each store, without their full stops.
- * @param clusterId of the examined cluster, if it is known
- */
+export interface BackupStatus {
+  /** Sentences about each store, without their full stops. */
+  readonly notes: readonly string[];
+  readonly resets: readonly DrilledReset[];
+}
+
+/** @param clusterId of the examined cluster, if it is known */
 export async function backupStatus(
   locations: readonly string[],
   clusterId: string | undefined,
-): Promise<string[]> {
-  return (await Promise.all(locations.map((location) => storeStatus(location, clusterId)))).flat();
+): Promise<BackupStatus> {
+  const all = await Promise.all(locations.map((location) => storeStatus(location, clusterId)));
+  const isOnlyStore = locations.length === 1;
+  return {
+    notes: all.flatMap(({ notes }) => notes),
+    resets: all.flatMap(({ reset }) => (reset ? { ...reset, isOnlyStore } : [])),
+  };
 }
 
-async function storeStatus(location: string, clusterId: string | undefined): Promise<string[]> {
+async function storeStatus(
+  location: string,
+  clusterId: string | undefined,
+): Promise<{ notes: string[]; reset?: Omit<DrilledReset, 'isOnlyStore'> | undefined }> {
   const place = isBucket(location) ? location.replace(/\?.*/s, '') : location;
   try {
     const inventory = await inventoryWithin(location, MAX_WAIT_MILLIS);
-    if (inventory.entries.length === 0) return [`There are no backups in ${place}`];
-    return [
-      [`The backups in ${place} ${periodText(inventory)}`, ...caveats(inventory, clusterId)].join(
-        '; ',
-      ),
-      drillText(inventory),
+    if (inventory.entries.length === 0) return { notes: [`There are no backups in ${place}`] };
+    const state = [
+      `The backups in ${place} ${periodText(inventory)}`,
+      ...caveats(inventory, clusterId),
     ];
+    const failure = drilledReset(inventory, clusterId);
+    return {
+      notes: [state.join('; '), drillText(inventory)],
+      reset: failure && { store: place, at: failure.at, reason: failure.reason },
+    };
   } catch (error) {
-    return [`The backups in ${place} cannot be read: ${errorMessage(error)}`];
+    return { notes: [`The backups in ${place} cannot be read: ${errorMessage(error)}`] };
   }
+}
+
+/** Manifests alone only suggest a reset. It counts from a drill until it is accepted or undone. */
+function drilledReset(
+  { timelines }: Inventory,
+  clusterId: string | undefined,
+): Verification['drill_failure'] {
+  const latest = timelines.at(-1);
+  if (latest === undefined || !looksReset(timelines, latest)) return undefined;
+  return latest.chains.findLast(
+    ({ manifest }) =>
+      manifest.clusterId === clusterId && manifest.verification.drill_failure?.is_reset,
+  )?.manifest.verification.drill_failure;
 }
 
 function periodText({ spans, nowMillis }: Inventory): string {

@@ -417,6 +417,7 @@ export interface Facts {
   readonly currentKeys?: CurrentKeys | undefined;
   /** Undefined if there was no reason to look for hot keys. */
   readonly recentWrites?: RecentWrites | undefined;
+  readonly resets?: readonly DrilledReset[] | undefined;
   readonly terminating?: readonly TerminatingNamespace[] | undefined;
   readonly directories: readonly DirectoryFacts[];
   /** What could not be examined, and why. */
@@ -426,4 +427,14 @@ export interface Facts {
    * doctor does not call the cluster healthy.
    */
   readonly failures?: readonly string[] | undefined;
+}
+
+/** A drill of the context's backups has found that the cluster came back empty. */
+export interface DrilledReset {
+  /** Without the options of its URL, which may have a secret. */
+  readonly store: string;
+  /** Whether the context names no other store. */
+  readonly isOnlyStore: boolean;
+  readonly at: string;
+  readonly reason: string;
 }

@@ -22,7 +22,8 @@ it("doctor and the Health view show the recoverable period and last drill of a c
     ['prod', contexts, `--endpoints=${member.endpoint}`, `--backups=${store}`],
     options,
   );
-  const status = async (clusterId?: string) => (await backupStatus([store], clusterId)).join('\n');
+  const status = async (clusterId?: string) =>
+    (await backupStatus([store], clusterId)).notes.join('\n');
   expect(await status()).toContain('cannot be read');
 
   await member.fill(1);

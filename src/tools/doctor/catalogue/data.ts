@@ -25,6 +25,12 @@ export const DATA_VERDICTS = {
     summary: 'A member that has run in its cluster was started on an empty directory',
     remedy: 'replaces the member',
   },
+  'cluster-emptied': {
+    severity: 'critical',
+    summary:
+      "A test restore of the context's backups has found that the cluster [came back empty](timelines.md#a-cluster-that-comes-back-empty)",
+    remedy: 'repeats it, which prints the commands to restore',
+  },
   'data-empty': {
     severity: 'critical',
     summary: 'A directory has no data, as after a failed join, and nothing tells why',

@@ -17,6 +17,7 @@ import { copiedDirectory, otherClusters, restoredAlone } from './clusters.js';
 import { connection } from './connection.js';
 import { damagedDirectories, fullDirectories, removedMembers } from './directories.js';
 import { frequentElections } from './elections.js';
+import { emptiedCluster } from './emptied-cluster.js';
 import { fightingWriters } from './hot-keys.js';
 import { emptyDirectories, failedJoin } from './joining.js';
 import { differentKeys } from './keys.js';
@@ -78,6 +79,7 @@ const CLUSTER_CAUSES: readonly Rule[] = [
  * the cluster is slow; a problem is imminent.
  */
 const OTHER_RULES: readonly SymptomRule[] = [
+  emptiedCluster,
   mismatchedDatabases,
   differentKeys,
   lateWrites,
