@@ -5,10 +5,10 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { encryptionKeysFrom } from '../../tools/backup/encryption/derived-keys.js';
 import type { EncryptionKeys } from '../../tools/backup/encryption/encryption-keys.js';
 import type { Inclusion } from '../../tools/backup/included/inclusion.js';
-import { type BackupStore, isFileRefusal } from '../../tools/backup/store.js';
+import { type BackupStore, isFileRefusal, StoreError } from '../../tools/backup/store.js';
 import { isBucket, openStore } from '../../tools/backup/stores/open-store.js';
 import { KUBEADM_MANIFESTS } from '../../tools/pods/node-layout.js';
-import { badArguments } from '../exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import type { Context } from '../frame/connection/contexts-file.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { decryptionKeysOf, type ENCRYPTION_FLAGS, encryptionKeysOf } from '../sources/key-flags.js';
@@ -64,7 +64,13 @@ async function keysOfContext(
   if (context.identity === undefined && context['passphrase-file'] === undefined) return undefined;
   const [place, ...known] = await Promise.all([location, ...storesOf(context)].map(placeOf));
   if (!known.some((each) => each === place) && !(await hasEncryptedFiles(store))) return undefined;
-  return encryptionKeysFrom(await decryptionKeysOf(keyFilesOf(context), terminal), store);
+  const own = await decryptionKeysOf(keyFilesOf(context), terminal).catch((cause: unknown) => {
+    if (!(cause instanceof StoreError)) throw cause;
+    const hint =
+      "the context's key encrypts the backups of this store; where it is absent, give --recipient";
+    throw new CommandFailure(ExitCode.Io, cause.message, { cause, hint });
+  });
+  return encryptionKeysFrom(own, store);
 }
 
 /** Returns the same text for all spellings of a location that can be examined. */

@@ -28,12 +28,13 @@ interface PodReport {
   readonly otherCommands: readonly string[];
 }
 
+const API_SERVER_FILE = /\/(pki\/sa\.key|kube-apiserver\.yaml)$/;
 const SHOWN_DIRECTORIES = 8;
 
 /** Says which files were restored, and which at-rest keys work. */
-export function nodeLines({ files, atRest: { proven } }: NodeReport): string[] {
+export function nodeLines({ files, atRest: { proven, failures } }: NodeReport): string[] {
   const keys =
-    proven.length === 0
+    proven.length === 0 || failures.length > 0
       ? []
       : [`Checked that encrypted values decrypt with ${proven.join(' and ')}.`];
   if (files === undefined) return keys;
@@ -103,9 +104,17 @@ export function podSteps(pod: PodReport): string[] {
 /** @throws CommandFailure if the restored node is known to lack something */
 export function requireWholeNode({ files, atRest }: NodeReport): void {
   if (atRest.failures.length > 0) {
-    const hint = 'the API server cannot read such values until its configuration has their key';
+    const hint =
+      'the API server cannot read such values until its configuration has their key; --files-to DIR writes the files of the backup, if it includes any';
     throw new CommandFailure(ExitCode.Incomplete, atRest.failures.join('\n'), { hint });
   }
+  // A node with etcd alone has no use for at-rest keys.
+  const hasApiServer = files?.tree.files.some(({ path }) => API_SERVER_FILE.test(path));
+  if (hasApiServer && atRest.unconfigured.length > 0)
+    throw new CommandFailure(
+      ExitCode.Incomplete,
+      `the restored files lack ${atRest.unconfigured.join(' and ')}`,
+    );
   if (files?.isComplete === false) {
     const message =
       'some files are missing, because they could not be read when the backup was made';

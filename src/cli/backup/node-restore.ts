@@ -4,9 +4,12 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { shellWord } from '../../base/shell-word.js';
 import { shownText } from '../../base/shown-key.js';
 import type { DecryptionKeys } from '../../tools/backup/encryption/encryption-keys.js';
+import { nodeName } from '../../tools/backup/included/archive-name.js';
 import { untriedKeyNotes } from '../../tools/backup/included/at-rest-keys.js';
+import { isoText } from '../../tools/backup/period.js';
 import {
   memberStartedBy,
+  missingFileWarning,
   type NodePlan,
   planNode,
   staticPodFlag,
@@ -70,6 +73,15 @@ export class NodeRestore {
   static async begin(options: NodeOptions): Promise<NodeRestore> {
     const { staticPods, typed } = options;
     const isOneMember = dataTargetOf(typed) === 'directories' && !typed.flags['all-members'];
+    if (
+      isOneMember &&
+      typed.flags['with-files'] &&
+      staticPods === undefined &&
+      !typed.given.has('data-dir')
+    )
+      throw badArguments(
+        '--with-files needs a place for the data: --kubeadm, --static-pod, --data-dir or --to-snapshot',
+      );
     if (staticPods === undefined || !isOneMember)
       return new NodeRestore({ ...options, staticPods: undefined }, undefined);
     return new NodeRestore(options, await podMemberIn(THIS_NODE, staticPods));
@@ -147,7 +159,7 @@ export class NodeRestore {
     const root = this.#root;
     const restore = this.#sameStateCommand(snapshot, location);
     const filesCommand = (to: string): string =>
-      `${restore} --node=${files?.archive.node} --files-to=${shellWord(to)}`;
+      `${restore} --node=${files?.archive.node ?? nodeName(flags.name)} --files-to=${shellWord(to)}`;
     if (files !== undefined && root !== undefined) {
       const warning = await restoreFiles(files.tree, root).catch((cause: unknown) => {
         const hint = `correct that, and restore the remaining files with:\n  ${filesCommand(root)}`;
@@ -156,13 +168,23 @@ export class NodeRestore {
       if (warning !== undefined) warn(warning);
     }
     for (const note of untriedKeyNotes(atRest)) warn(note);
+    const isLocal = member !== undefined && member === this.#localMember;
+    const lack = isLocal ? await missingFileWarning(member) : undefined;
+    if (lack !== undefined) warn(lack);
+    const hasFilesOf = (name: string): boolean => plan.storedNodes.includes(nodeName(name));
+    const mayLackFiles = !isLocal || (lack !== undefined && hasFilesOf(flags.name));
 
     const names = new Set(
       flags['initial-cluster'].split(',').map((each) => each.split('=')[0] ?? ''),
     );
+    const unstored = [...names].filter((name) => name !== flags.name && !hasFilesOf(name));
+    if (member !== undefined && flags['with-files'] && unstored.length > 0)
+      warn(
+        `the backups have no files of ${shownText(unstored.join(', '))}. If those nodes are lost, leave them out of --initial-cluster, and let them join later`,
+      );
     const otherCommand = (pod: PodMember, name: string): string =>
       [
-        `${restore} ${staticPodFlag(pod)}${flags['with-files'] ? ' --with-files' : ''}`,
+        `${restore} ${staticPodFlag(pod)}${flags['with-files'] && hasFilesOf(name) ? ' --with-files' : ''}`,
         ...SHARED_FLAGS.filter((flag) => typed.given.has(flag)).map((flag) =>
           shellWord(`--${flag}=${flags[flag]}`),
         ),
@@ -174,9 +196,8 @@ export class NodeRestore {
       pod: member && {
         member,
         restoredDirectory: dataDirectoryOf(flags),
-        isLocal: member === this.#localMember,
-        filesCommand:
-          flags['with-files'] || member === this.#localMember ? undefined : filesCommand('/'),
+        isLocal,
+        filesCommand: flags['with-files'] || !mayLackFiles ? undefined : filesCommand('/'),
         otherCommands: [...names]
           .filter((name) => name !== flags.name)
           .sort()
@@ -186,11 +207,19 @@ export class NodeRestore {
   }
 
   /** Returns a command for exactly this state. The latest one changes once a member runs again. */
-  #sameStateCommand({ isChosen, manifest, revision }: RecoveredSnapshot, location: string): string {
+  #sameStateCommand(
+    { isChosen, manifest, revision, timeline, stored }: RecoveredSnapshot,
+    location: string,
+  ): string {
     const { typed } = this.#options;
-    const source = isChosen && manifest ? locationIn(location, manifest.name) : location;
-    const state = revision === undefined ? [] : [`--rev=${revision}`];
-    return `etcdkit backup restore ${[source, ...state, ...keyFlagsOf(typed.flags)].map(shellWord).join(' ')}`;
+    const backup = isChosen && manifest ? locationIn(location, manifest.name) : location;
+    // A time, or a backup's name alone, also chooses among the files of one revision.
+    const { untilMillis } = stored ?? {};
+    let state = [backup, `--rev=${revision}`];
+    if (revision === undefined || untilMillis !== undefined) state = [backup];
+    if (typed.flags.time !== '' && untilMillis !== undefined)
+      state = [location, `--timeline=${timeline}`, `--time=${isoText(untilMillis)}`];
+    return `etcdkit backup restore ${[...state, ...keyFlagsOf(typed.flags)].map(shellWord).join(' ')}`;
   }
 }
 
@@ -240,7 +269,8 @@ async function requireDataOf(
 ): Promise<void> {
   const isRestored =
     member !== undefined && resolve(input.flags['data-dir']) === resolve(started.directory);
-  if (isRestored || (await hasMember(nodeFs, started.directory))) return;
+  const isFilesOnly = dataTargetOf(input) === 'nothing';
+  if (isRestored || (isFilesOnly && (await hasMember(nodeFs, started.directory)))) return;
   const message = `${started.manifest} would start etcd in ${started.directory}, without the restored member`;
   const hint = `${staticPodFlag(started)} --with-files, without another target, restores both; --files-to DIR writes the files elsewhere`;
   throw badArguments(shownText(message), { hint });
@@ -250,7 +280,7 @@ async function requireDataOf(
 async function requireNoOldMember({ flags }: Input): Promise<void> {
   if (flags['if-missing'] || !(await hasMember(nodeFs, flags['data-dir']))) return;
   const hint =
-    'to replace it, move the manifests out of their directory, wait until etcd has stopped, and move the old data away';
+    'to replace it, move the manifests out of their directory, wait until etcd has stopped, and move the old data away\nif a restore was interrupted after the data, repeat it with --files-to / in place of --with-files';
   throw new CommandFailure(ExitCode.Error, `${shellWord(flags['data-dir'])} already has a member`, {
     hint,
   });

@@ -218,7 +218,8 @@ function checkFlagsForFiles(input: Input): void {
   const target = dataTargetOf(input);
   const unused = {
     snapshot: DIRECTORY_FLAGS,
-    nothing: [...DIRECTORY_FLAGS.filter((name) => name !== 'name'), 'for', 'bump-revision'],
+    // The other flags may stay in a command that is repeated for its files.
+    nothing: ['wal-dir', 'format', 'disable-auth'],
     directories: [],
     cluster: [],
   }[target].find((name) => given.has(name));

@@ -7,7 +7,7 @@ import type { BackupStore } from '../../tools/backup/store.js';
 const DATE_SOURCES: Readonly<Record<ImportFacts['dated_by'], string>> = {
   flag: 'by --taken-at',
   manifest: 'like the backup that it is a copy of',
-  leases: "by Kubernetes' last heartbeat in it",
+  leases: "by Kubernetes' last heartbeat in it, or the backup before it",
   'file-time': 'by the time of the file; the snapshot may be older',
   arrival: 'by its arrival; the snapshot may be older',
 };

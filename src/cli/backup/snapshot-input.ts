@@ -52,7 +52,8 @@ export class SnapshotInput {
     } catch (error) {
       if (!(error instanceof ToolError && error.cause instanceof BackupKeyError))
         throw this.#source?.named(error) ?? error;
-      const hint = 'pipe it from "etcdkit backup restore FILE --identity KEY --to -" into --from -';
+      const hint =
+        'pipe it from "etcdkit backup restore FILE --identity KEY --to -" into --from -, with its time in --taken-at';
       throw new ToolError('invalid-input', `${location} is encrypted`, { cause: error, hint });
     }
   }

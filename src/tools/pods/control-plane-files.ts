@@ -34,25 +34,36 @@ const CERTIFICATE_VOLUMES = ['k8s-certs', 'etcd-certs'];
 const OUTPUT_FLAGS = ['data-dir', 'wal-dir', 'audit-log-path', 'log-file', 'log-outputs'];
 /** Matches the flags that name a file which a program reads. */
 const INPUT_FLAG = /(file|config|-key|-certificate|-authority)$/;
-const ESSENTIAL_PODS = ['etcd.yaml', 'kube-apiserver.yaml'];
+const ESSENTIAL_PODS = [
+  'etcd.yaml',
+  'kube-apiserver.yaml',
+  'kube-controller-manager.yaml',
+  'kube-scheduler.yaml',
+];
+
+export interface ControlPlane {
+  /** The name of the node's member, if its manifest has one. */
+  readonly member?: string | undefined;
+  /** How many of the essential pods the node has. */
+  readonly pods: number;
+}
 
 /**
  * Adds the files of the control plane. What is missing or invalid goes into `reader.problems`.
  * @param staticPods the value of `--static-pod`, or kubeadm's directory
- * @returns the name of the node's member, if its manifest has one
  */
 export async function addControlPlane(
   reader: TreeReader,
   staticPods: string,
-): Promise<string | undefined> {
+): Promise<ControlPlane> {
   const [first = staticPods] = manifestsIn({ isFile, isDirectory }, resolve(staticPods));
   if (distributionOf(first) === 'rancher') {
     await addRancherServer(reader, join(dirname(first), '..', '..'));
-    return undefined;
+    return { pods: 0 };
   }
   await reader.add(first, 'required');
   // The path may be mistyped, and then the directories around it are none of Kubernetes.
-  if (!isFile(first) && basename(dirname(first)) !== 'manifests') return undefined;
+  if (!isFile(first) && basename(dirname(first)) !== 'manifests') return { pods: 0 };
   const directory = dirname(first);
   const root = dirname(directory);
   await reader.add(directory, 'if-present');
@@ -76,8 +87,9 @@ export async function addControlPlane(
       if (ESSENTIAL_PODS.includes(basename(path))) reader.problems.add(error.message);
     }
   }
+  const pods = ESSENTIAL_PODS.filter((name) => reader.tree.find(join(directory, name))).length;
   // OpenShift takes the name from a variable.
-  return member?.includes('$') ? undefined : member;
+  return { member: member?.includes('$') ? undefined : member, pods };
 }
 
 /** k3s and RKE2 keep their certificates in etcd, encrypted with the token. */
@@ -104,7 +116,9 @@ async function addPod(reader: TreeReader, manifest: string, root: string): Promi
     for (const flag of values.keys()) {
       const path = file(flag);
       if (!path.startsWith('/') || OUTPUT_FLAGS.includes(flag) || isDirectory(path)) continue;
-      if (INPUT_FLAG.test(flag)) await reader.add(path, isEssential ? 'required' : 'if-present');
+      // kubeadm can make a kubeconfig again from the CA.
+      const isNeeded = isEssential && !flag.endsWith('kubeconfig');
+      if (INPUT_FLAG.test(flag)) await reader.add(path, isNeeded ? 'required' : 'if-present');
     }
   }
   for (const path of configurationVolumes(pod, programs, root))

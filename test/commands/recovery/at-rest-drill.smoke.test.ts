@@ -1,9 +1,9 @@
 import { copyFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { IS_WINDOWS } from '../../../src/base/platform/system.js';
-import { succeed } from '../../safety/support.js';
+import { run, succeed } from '../../safety/support.js';
 import { listed } from '../backup-scene.js';
-import { controlPlane } from './node.js';
+import { controlPlane, Node } from './node.js';
 
 describe.skipIf(IS_WINDOWS)('a drill of Kubernetes', () => {
   it.each([
@@ -33,6 +33,29 @@ describe.skipIf(IS_WINDOWS)('a drill of Kubernetes', () => {
     node.setKeys('key1', 'key2');
     expect((await verify(`--drill --encryption-provider-config=${node.config}`)).exitCode).toBe(0);
     expect(await succeed(`backup list ${store}`)).not.toContain('drill failed');
+  });
+
+  it('checks each member, whoever has made the latest backup, but no retired node', async () => {
+    const { root, secret, backUpNode, verify } = await controlPlane();
+    await secret('db', 'key1');
+    const exitCodes = [];
+    for (const stale of [new Node(root, 'retired'), new Node(root, 'default')]) {
+      stale.setKeys('key0');
+      await backUpNode(stale);
+      await backUpNode();
+      exitCodes.push((await verify('--drill')).exitCode);
+    }
+    expect(exitCodes).toEqual([0, 1]);
+  });
+
+  it('stays failed after one that could not read the files', async () => {
+    const { store, secret, backUp, backUpNode, verify } = await controlPlane();
+    await secret('db', 'key2');
+    await backUpNode();
+    await backUp();
+    expect((await verify('--drill')).exitCode).toBe(1);
+    expect((await run(`backup verify ${store} --drill`)).exitCode).toBe(3);
+    expect(await succeed(`backup list ${store}`)).toContain('drill failed');
   });
 
   it('fails if a key was replaced under its name while old values remain', async () => {

@@ -16,13 +16,19 @@ import { IS_WINDOWS } from '../../../src/base/platform/system.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { storeArchive } from '../../../src/tools/backup/included/archive.js';
 import { Inclusion } from '../../../src/tools/backup/included/inclusion.js';
+import { DAY } from '../../../src/tools/backup/period.js';
 import { openStore } from '../../../src/tools/backup/stores/open-store.js';
-import { expectRefusal, run } from '../../safety/support.js';
+import { expectRefusal, run, succeed } from '../../safety/support.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { Followers } from '../../tools/backup/window/followers.js';
-import { listed, restored } from '../backup-scene.js';
+import { backedUpMember, listed, restored } from '../backup-scene.js';
 import { contentsOf, controlPlane, encryptionConfig, Node, newKey, put } from './node.js';
+
+function skipDays(days: number): void {
+  const spy = vi.spyOn(nodeClock, 'wallMillis').mockImplementation(() => Date.now() + days * DAY);
+  onTestFinished(() => spy.mockRestore());
+}
 
 describe.skipIf(IS_WINDOWS)('included files', () => {
   it.each(['--include=/etc/hosts', '--include-control-plane'])(
@@ -151,11 +157,62 @@ describe.skipIf(IS_WINDOWS)('included files', () => {
       byHand.name,
     ]);
     expect(archives()).toHaveLength(2);
-    expectRefusal(
-      await restore(`--files-to=${root}/out`),
-      'there are files of cp1, cp2; choose with --node',
-    );
+    expectRefusal(await restore(`--files-to=${root}/out`), 'there are files of cp1, cp2;');
     expect((await restore(`--files-to=${root}/out --node=cp1`)).stdout).toContain('9 files of cp1');
+  });
+
+  it.each([
+    [7, 6],
+    [9, 0],
+  ])('lack a static pod that was there %d days ago: exit code %d', async (days, exitCode) => {
+    const { root, node, key, backup, secret, backUpNode, restore } = await controlPlane();
+    await secret('db', 'key1');
+    await backUpNode();
+    rmSync(join(node.manifests, 'kube-apiserver.yaml'));
+    put(node.path('etc/kubernetes/pki/sa.key'));
+    skipDays(days);
+    expect(
+      (await run(`${backup} ${key.write} ${node.flag} --include-control-plane --keep-last=1`))
+        .exitCode,
+    ).toBe(exitCode);
+    // Either the earlier key returns, or the restore says that it is gone.
+    expect((await restore(`--files-to=${root}/out`)).exitCode).toBe(exitCode === 0 ? 7 : 0);
+  });
+
+  it.each([
+    [29, 2],
+    [31, 1],
+  ])('of a node that stopped %d days ago leave %d backups', async (days, count) => {
+    const { root, store, backUpNode } = await controlPlane();
+    await backUpNode();
+    skipDays(days);
+    await backUpNode(new Node(root, 'cp2'), '--keep-last=1');
+    expect(await listed(store)).toHaveLength(count);
+  });
+
+  it('come from the restored state, not from what the restore has abandoned', async () => {
+    const { root, store, key, node, fill, backUpNode, restore } = await controlPlane();
+    const file = node.path('etc/kubernetes/pki/ca.key');
+    await fill(20);
+    const good = await backUpNode();
+    put(file, 'corrupt');
+    await fill(1, 'later');
+    await backUpNode();
+    const { directory } = await restored(store, good.name, key.read, '--for=kubernetes');
+    await (await backedUpMember(store, { storage: { directory } })).backUp(key.write);
+    await restore(`--files-to=${root}/out`);
+    expect(readFileSync(`${root}/out${file}`, 'utf8')).toBe(file);
+  });
+
+  it('stay those of the first import of a snapshot', async () => {
+    const { root, store, key, endpoint, restore } = await controlPlane();
+    await succeed(`snapshot save ${root}/s.db --endpoints=${endpoint}`);
+    for (const token of ['first', 'second'])
+      await succeed(
+        `backup run --from=${root}/s.db --to=${store} ${key.write} --include=${put(`${root}/token`, token)}`,
+      );
+    await restore(`--files-to=${root}/out`);
+    expect(readFileSync(`${root}/out${root}/token`, 'utf8')).toBe('first');
   });
 
   it('overwrite nothing, but accept a file that is the same', async () => {
@@ -206,6 +263,7 @@ describe.skipIf(IS_WINDOWS)('included files', () => {
         millis: 0,
         isComplete: true,
         isControlPlane: false,
+        pods: 0,
       };
       await storeArchive(await openStore(store), facts, tree as never, {
         recipients: [key.recipient],
@@ -274,6 +332,24 @@ describe.skipIf(IS_WINDOWS)('backup follow', () => {
     });
     expect(readFileSync(node.path('etc/kubernetes/admin.conf'), 'utf8')).toBe('renewed');
     expect(contentsOf(node.root).var).toEqual(before.var);
+  });
+
+  it('keeps a deleted file when another changes, and prints a command for the files of a time', async () => {
+    const { root, node, followers, restore, fill } = await followed();
+    await followers.stored(await followers.inTime(() => fill(1)));
+    await followers.wait();
+    const [time, before] = [
+      new Date(nodeClock.wallMillis() - 1000).toISOString(),
+      contentsOf(node.root),
+    ];
+    rmSync(node.path('etc/kubernetes/pki/ca.key'));
+    put(node.path('etc/kubernetes/admin.conf'), 'broken');
+    await followers.wait(120_000);
+    expect((await restore(`--files-to=${root}/out`)).stdout).toContain('Restored 9 files');
+    node.lose();
+    const { stdout, stderr } = await restore(`${node.flag} --time=${time}`);
+    await succeed(/backup restore .*/.exec(stdout)?.[0] ?? stderr);
+    expect(contentsOf(node.root)).toEqual(before);
   });
 
   async function inclusionOfOneFile() {

@@ -68,6 +68,36 @@ describe.skipIf(IS_WINDOWS)('a restore with static pods', () => {
     expect(contentsOf(node.root)).toEqual(before);
   });
 
+  it("judges the node's keys, not the backup's, while only its manifests are away", async () => {
+    const { node, secret, backUpNode, restore } = await controlPlane();
+    await secret('db', 'key1');
+    await backUpNode();
+    node.setKeys('key0');
+    rmSync(node.manifests, { recursive: true });
+    expect(await restore(node.flag)).toMatchObject({
+      exitCode: 7,
+      stdout: expect.not.stringContaining('Checked'),
+    });
+  });
+
+  it('names files that the node has lost, and completes an interrupted restore', async () => {
+    const { root, node, backUpNode, restore } = await controlPlane();
+    await backUpNode();
+    const before = contentsOf(node.root);
+    rmSync(node.config);
+    const { stdout, stderr } = await restore(node.flag);
+    expect(stderr).toContain('the static pods may not start');
+    await succeed(commandsIn(stdout)[0] ?? '');
+    expect(contentsOf(node.root)).toEqual(before);
+
+    rmSync(node.root, { recursive: true });
+    expectRefusal(await restore('--with-files'), 'needs a place for the data');
+    expectRefusal(await restore(`--with-files --to=${root}/other`), 'would start etcd');
+    expectRefusal(await restore(`${node.flag} --with-files`), '--files-to / in place of');
+    await restore(`${node.flag} --files-to=/`);
+    expect(contentsOf(node.root)).toEqual(before);
+  });
+
   it('never lets the kubelet start etcd without its data', async () => {
     const { root, node, backUpNode, restore } = await controlPlane();
     await backUpNode();

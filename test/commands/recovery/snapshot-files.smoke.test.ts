@@ -117,6 +117,14 @@ describe('backup run --from', () => {
     expect((await history()).map(([, timeline]) => timeline)).toEqual([1, 2]);
   });
 
+  it('stores a new file whose heartbeats have long stopped', async () => {
+    const { snapshot, add, history, backUp } = await scene();
+    await snapshot(1, 'lease');
+    const [live, file] = [await backUp(), await snapshot()];
+    expect(await add(file.path)).toMatchObject({ exitCode: 0, stderr: '' });
+    expect(await history()).toEqual(plain(live, file));
+  });
+
   it('takes the true cluster id from the first backup of a running member', async () => {
     const { store, snapshot, add, history, backUp } = await scene();
     const file = await snapshot(1);

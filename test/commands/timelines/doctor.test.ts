@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { run, succeed } from '../../safety/support.js';
 import { Site } from './site.js';
 
 it.each(['restored', 'accepted'])(
@@ -21,15 +20,15 @@ it.each(['restored', 'accepted'])(
     const [backUp, drill] = verdicts[0].next.map(({ command }: { command: string }) =>
       command.replace('etcdkit ', ''),
     );
-    const { stderr } = await run(drill);
+    const { stderr } = await site.run(drill);
     if (end === 'accepted') {
-      await succeed(/backup verify .*--accept-reset/.exec(stderr)?.[0] ?? '');
+      await site.succeed(/backup verify .*--accept-reset/.exec(stderr)?.[0] ?? '');
     } else {
       await site.restore('--timeline=1');
-      await succeed(backUp);
+      await site.succeed(backUp);
     }
     expect(await ids()).not.toContain('cluster-emptied');
-    await succeed(drill);
+    await site.succeed(drill);
     expect((await doctor()).notes.join()).toMatch(/last recorded drill, .* passed/);
   },
 );

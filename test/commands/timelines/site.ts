@@ -13,6 +13,7 @@ import ContextSet from '../../../src/commands/context/set.js';
 import Cp from '../../../src/commands/cp.js';
 import Del from '../../../src/commands/del.js';
 import Diff from '../../../src/commands/diff.js';
+import Doctor from '../../../src/commands/doctor.js';
 import Get from '../../../src/commands/get.js';
 import History from '../../../src/commands/history.js';
 import Revert from '../../../src/commands/revert.js';
@@ -30,6 +31,7 @@ import { until } from '../../support/until.js';
 import { type BackedUp, startBackedUp } from '../sources/support.js';
 
 const COMMANDS = {
+  doctor: Doctor,
   'backup list': BackupList,
   'backup prune': BackupPrune,
   'backup restore': BackupRestore,

@@ -18,6 +18,8 @@ export interface Archive {
   readonly node: string;
   /** Whether it was made with `--include-control-plane`. */
   readonly isControlPlane: boolean;
+  /** How many of the control plane's four static pods it has. */
+  readonly pods: number;
   /** False if some files could not be read. */
   readonly isComplete: boolean;
 }
@@ -26,7 +28,7 @@ export const CHECKSUM_CHARACTERS = 16;
 /** Keeps the temporary name of an archive within the 255 bytes that file systems allow. */
 const MAX_NODE_CHARACTERS = 100;
 const ARCHIVE_FILE =
-  /^([\dT.-]+Z)\.([\w.-]+)\.(\d{1,16})_([\d-]+T)([\d.-]+Z)_([0-9a-f]{16})\.(control-plane|files)(\.incomplete)?\.tar\.age$/;
+  /^([\dT.-]+Z)\.([\w.-]+)\.(\d{1,16})_([\d-]+T)([\d.-]+Z)_([0-9a-f]{16})\.(?:control-plane-(\d)|files)(\.incomplete)?\.tar\.age$/;
 
 /** Returns the form of a member's name, or else of a host name, that stands in a file name. */
 export function nodeName(name: string): string {
@@ -39,18 +41,23 @@ export function nodeName(name: string): string {
 }
 
 export function archiveFile(archive: Omit<Archive, 'file'>): string {
-  const { backup, node, revision, millis, checksum, isControlPlane, isComplete } = archive;
-  const kind = (isControlPlane ? 'control-plane' : 'files') + (isComplete ? '' : '.incomplete');
+  const { backup, node, revision, millis, checksum, isControlPlane, pods, isComplete } = archive;
+  const kind =
+    (isControlPlane ? `control-plane-${pods}` : 'files') + (isComplete ? '' : '.incomplete');
   return `${backup}.${node}.${revision}_${backupName(millis)}_${checksum}.${kind}.tar.age`;
 }
 
 /** Returns undefined if the file is not an archive. */
 export function parseArchive(file: string): Archive | undefined {
-  const [, backup, node = '', revision, day, time = '', checksum = '', kind, incomplete] =
+  const [, backup, node = '', revision, day, time = '', checksum = '', pods, incomplete] =
     ARCHIVE_FILE.exec(file) ?? [];
   const millis = Date.parse(day + time.replaceAll('-', ':'));
   if (backup === undefined || Number.isNaN(millis)) return undefined;
-  const flags = { isControlPlane: kind === 'control-plane', isComplete: incomplete === undefined };
+  const flags = {
+    isControlPlane: pods !== undefined,
+    pods: Number(pods ?? 0),
+    isComplete: incomplete === undefined,
+  };
   return { file, backup, node, revision: Number(revision), millis, checksum, ...flags };
 }
 

@@ -1,5 +1,4 @@
 import { hostname } from 'node:os';
-import { basename } from 'node:path';
 import { errorMessage } from '../../../base/errors.js';
 import { FileTree } from '../../../base/platform/files/file-tree.js';
 import { TreeReader } from '../../../base/platform/files/read-tree.js';
@@ -10,9 +9,10 @@ import { addControlPlane } from '../../pods/control-plane-files.js';
 import { isEncryptionConfig } from '../../pods/copied-node.js';
 import type { EncryptionKeys } from '../encryption/encryption-keys.js';
 import type { Manifest } from '../manifest.js';
+import { DAY } from '../period.js';
 import { type BackupStore, StoreError } from '../store.js';
 import { ARCHIVE_LIMITS, storeArchive } from './archive.js';
-import { type Archive, nodeName } from './archive-name.js';
+import { type Archive, archivesIn, nodeName } from './archive-name.js';
 
 /** A mount that hangs must not hold up the backup of the data. */
 const READ_MILLIS = 20_000;
@@ -24,7 +24,11 @@ const CHANGES = { maxArchives: 20, periodMillis: 60 * 60 * 1000 };
 /** A backup follower extends one backup while it makes the next. */
 const REMEMBERED_BACKUPS = 2;
 const SHOWN_PROBLEMS = 5;
-const STATIC_POD = /^(etcd|kube-(apiserver|controller-manager|scheduler))\.yaml$/;
+/**
+ * Operators stop a static pod by moving its manifest away, and the files that it names are then not
+ * found either. So a pod that is gone counts as missing for this long, and then as removed for good.
+ */
+const MISSING_POD_DAYS = 8;
 
 export interface InclusionOptions {
   /** The values of `--include`. */
@@ -49,6 +53,7 @@ type State = Pick<Manifest, 'name' | 'revision'>;
 
 interface Reading {
   readonly tree: FileTree;
+  readonly pods: number;
   readonly problems: readonly string[];
 }
 
@@ -58,8 +63,8 @@ export class Inclusion {
   #node = nodeName(hostname());
   /** The last archive of each of the latest backups. */
   readonly #stored = new Map<string, Reading>();
-  /** Operators stop a static pod by moving its manifest away. The node is incomplete meanwhile. */
-  readonly #staticPods = new Set<string>();
+  /** The node's last complete archive; null if the store has none, undefined until it is listed. */
+  #lastComplete: Archive | null | undefined;
   /** Set while a read runs past its time limit. Each further read would block another thread. */
   #isStuck = false;
   #period = { startMillis: Number.NEGATIVE_INFINITY, archives: 0 };
@@ -71,11 +76,50 @@ export class Inclusion {
   /**
    * Reads the files, and stores them unless the backup has them already. Call this after the data
    * has been received: the files then have every at-rest key that the data needs.
+   * @param keepsEarlier whether any complete archive of this node is enough for the backup
    */
-  async store(store: BackupStore, { name: backup, revision }: State): Promise<IncludedFiles> {
-    const { clock, keys, staticPods } = this.#options;
+  async store(store: BackupStore, state: State, keepsEarlier = false): Promise<IncludedFiles> {
     const reading = await this.#readInTime();
-    const { tree, problems } = reading;
+    try {
+      const earlier = keepsEarlier ? await this.#completeArchives(store) : [];
+      if (earlier.some(({ backup }) => backup === state.name))
+        return { count: 0, failure: undefined };
+      const problems = [...reading.problems, ...(await this.#missingPods(store, reading))];
+      return await this.#storeChanges(store, state, { ...reading, problems });
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      return { count: 0, failure: failureOf([...reading.problems, error.message]) };
+    }
+  }
+
+  async #completeArchives(store: BackupStore): Promise<Archive[]> {
+    return archivesIn(await store.list())
+      .filter(({ node, isComplete }) => node === this.#node && isComplete)
+      .sort((a, b) => a.millis - b.millis);
+  }
+
+  async #missingPods(store: BackupStore, { pods }: Reading): Promise<string[]> {
+    const { clock, staticPods } = this.#options;
+    if (staticPods === undefined) return [];
+    if (this.#lastComplete === undefined)
+      this.#lastComplete =
+        (await this.#completeArchives(store)).findLast((each) => each.isControlPlane) ?? null;
+    const last = this.#lastComplete;
+    if (last === null || pods >= last.pods) return [];
+    if (clock.wallMillis() - last.millis > MISSING_POD_DAYS * DAY) return [];
+    return [
+      `${staticPods} has only ${pods} of the ${last.pods} static pods in the backup ${last.backup}`,
+    ];
+  }
+
+  /** @throws StoreError */
+  async #storeChanges(
+    store: BackupStore,
+    { name: backup, revision }: State,
+    reading: Reading,
+  ): Promise<IncludedFiles> {
+    const { clock, keys, staticPods } = this.#options;
+    const { tree, pods, problems } = reading;
     const result = (...more: string[]): IncludedFiles => ({
       count: tree.files.length,
       failure: failureOf([...problems, ...more]),
@@ -88,22 +132,19 @@ export class Inclusion {
       const changed = changedFiles(before.tree, tree);
       const isRepaired = isComplete && before.problems.length > 0;
       if (changed.length === 0 && !isRepaired) return result();
-      if (changed.length > 0 && !changed.some(isEncryptionConfig) && this.#isPeriodFull())
+      if (changed.length > 0 && this.#isPeriodFull() && !changed.some(isEncryptionConfig))
         return result(
           `${changed[0]?.path} has changed again, after ${CHANGES.maxArchives} changes in an hour`,
         );
+      keepDeletedFiles(before.tree, tree);
     }
 
-    const kind = { isControlPlane: staticPods !== undefined, isComplete };
+    const kind = { isControlPlane: staticPods !== undefined, pods, isComplete };
     const facts = { backup, revision, millis: clock.wallMillis(), node: this.#node, ...kind };
-    try {
-      const archive = await storeArchive(store, facts, tree, keys);
-      this.#remember(backup, reading);
-      return { ...result(), archive };
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      return result(error.message);
-    }
+    const archive = await storeArchive(store, facts, tree, keys);
+    if (isComplete) this.#lastComplete = archive;
+    this.#remember(backup, reading);
+    return { ...result(), archive };
   }
 
   #remember(backup: string, reading: Reading): void {
@@ -122,7 +163,11 @@ export class Inclusion {
 
   /** Never rejects: whatever goes wrong with the files must not cost the data. */
   async #readInTime(): Promise<Reading> {
-    const failed = (problem: string): Reading => ({ tree: new FileTree(), problems: [problem] });
+    const failed = (problem: string): Reading => ({
+      tree: new FileTree(),
+      pods: 0,
+      problems: [problem],
+    });
     const late = failed(`reading them takes more than ${READ_MILLIS / 1000} s`);
     if (this.#isStuck) return late;
     return new Promise((resolve) => {
@@ -143,21 +188,28 @@ export class Inclusion {
     const { paths, staticPods } = this.#options;
     const reader = new TreeReader(ARCHIVE_LIMITS);
     // The control plane comes first, so that no other file uses up the limits before it.
-    if (staticPods !== undefined) {
-      this.#node = nodeName((await addControlPlane(reader, staticPods)) ?? this.#node);
-      for (const path of this.#staticPods) await reader.add(path, 'required');
-      for (const { path } of reader.tree.files)
-        if (STATIC_POD.test(basename(path))) this.#staticPods.add(path);
-    }
+    const { member = this.#node, pods = 0 } = staticPods
+      ? await addControlPlane(reader, staticPods)
+      : {};
+    this.#node = nodeName(member);
     for (const path of paths) await reader.add(path, 'required');
-    return { tree: reader.tree, problems: [...reader.problems] };
+    return { tree: reader.tree, pods, problems: [...reader.problems] };
   }
 }
 
 /**
- * Returns the files that are new or different. A deletion is no change here: it may be the very
- * accident from which the node has to be restored. The next full backup records it.
+ * A deletion may be the very accident from which the node has to be restored. So deleted files stay
+ * until the next full backup, as long as they fit.
  */
+function keepDeletedFiles(before: FileTree, after: FileTree): void {
+  const deleted = before.entries.filter(({ path }) => after.get(path) === undefined);
+  const all = [...after.entries, ...deleted];
+  const bytes = all.reduce((sum, { content }) => sum + content.length, 0);
+  if (all.length > ARCHIVE_LIMITS.maxEntries || bytes > ARCHIVE_LIMITS.maxBytes) return;
+  for (const entry of deleted) after.add(entry);
+}
+
+/** Returns the files that are new or different. */
 function changedFiles(before: FileTree, after: FileTree): FileTree['files'] {
   return after.files.filter(({ path, kind, content, uid, gid, mode }) => {
     const old = before.get(path);

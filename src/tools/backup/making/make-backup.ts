@@ -12,6 +12,7 @@ import type { IncludedFiles, Inclusion } from '../included/inclusion.js';
 import { readInventory } from '../inventory.js';
 import { keyText, type Manifest } from '../manifest.js';
 import { backupOutcome, type Outcome } from '../metrics/backup-metrics.js';
+import { DAY, lengthText } from '../period.js';
 import type { Retention } from '../retention/policy.js';
 import { type Pruned, removeExpired } from '../retention/prune.js';
 import { AMBIGUOUS_PERIOD, NO_WINDOW_WARNING } from '../retention/retention.js';
@@ -253,10 +254,22 @@ async function importSnapshot(
 ): Promise<MadeBackup> {
   const imported = await planImport(file, { ...job, secret });
   const { existing, source, earlier, newer } = imported;
-  if (existing === undefined)
-    return { ...(await storeBackup(job, { source, secret, earlier, imported })), newer };
-  job.onEvent({ kind: 'present', manifest: existing });
-  return { manifest: existing, newer, files: await job.inclusion?.store(job.store, existing) };
+  if (existing !== undefined) {
+    job.onEvent({ kind: 'present', manifest: existing });
+    // The files of the first import are closer to the snapshot than today's.
+    return {
+      manifest: existing,
+      newer,
+      files: await job.inclusion?.store(job.store, existing, true),
+    };
+  }
+  const made = await storeBackup(job, { source, secret, earlier, imported });
+  const ageMillis = nodeClock.wallMillis() - imported.millis;
+  if (made.files?.archive !== undefined && ageMillis > DAY) {
+    const warning = `the snapshot is ${lengthText(ageMillis)} older than the included files, whose keys or token may have changed since`;
+    job.onEvent({ kind: 'warning', warning });
+  }
+  return { ...made, newer };
 }
 
 async function storeBackup(

@@ -182,16 +182,20 @@ async function meets(
 }
 
 /**
- * The last heartbeat is a little older than its snapshot, and clocks differ. So a file moves behind
- * the backups with lower revisions that are dated only slightly later.
+ * Clocks differ, and the last heartbeat is older than its snapshot, by far if the API server is down.
+ * So a file moves behind the backups of its timeline that have lower revisions, but later dates.
  */
 function timeAmong({ time, facts }: CheckedSnapshot, chains: readonly Chain[]): number {
   let { millis } = time;
-  for (const { manifest } of chains) {
-    const end = completeMillis(manifest);
+  const { timeline } =
+    chains.findLast(({ manifest }) => completeMillis(manifest) < millis) ?? chains[0] ?? {};
+  for (const chain of chains) {
+    const { revision, raftIndex } = chain.manifest;
+    const end = completeMillis(chain.manifest);
     if (end < millis) continue;
-    const isBefore = manifest.revision < facts.revision && manifest.raftIndex < facts.raftIndex;
-    if (!isBefore || isInFuture(end, time.millis)) break;
+    const isBefore = revision < facts.revision && raftIndex < facts.raftIndex;
+    const isHeartbeatOld = time.source === 'leases' && chain.timeline === timeline;
+    if (!isBefore || (isInFuture(end, time.millis) && !isHeartbeatOld)) break;
     millis = end + 1;
   }
   return millis;

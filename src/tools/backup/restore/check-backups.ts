@@ -417,7 +417,9 @@ async function* checkTarget(
   if (changes instanceof SegmentDamage || changes instanceof SegmentRefusal) {
     lost.add(changes.segment.file);
   }
-  if (isConclusive(findings)) await recordFindings(target, findings, options);
+  const areFilesChecked = files.every(({ state }) => state === 'sound' || state === 'damaged');
+  if (isConclusive(findings) && (areFilesChecked || changes instanceof Error))
+    await recordFindings(target, findings, options);
 
   // Without their snapshot the changes cannot be restored, so their result would mislead.
   if (snapshot instanceof Error) return;

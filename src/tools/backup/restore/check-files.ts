@@ -89,11 +89,19 @@ export async function* checkAtRestKeys(
   const { name } = target;
   const { samples } = drilled;
   const stored = storedFilesOf(target, drilled, options);
-  const nodes = stored?.own.length ? nodesOf(stored.own) : (stored?.nodes.slice(-1) ?? []);
+  const nodes = stored === undefined ? [] : currentNodes(stored, drilled.members);
   const included: FilesOfNode[] = [];
   for (const node of nodes) {
     const files = await stored?.of(node, samples, 'drill').catch(asProblem);
-    if (files instanceof Error) yield { name, node, part: 'at_rest', ...stateOf(files) };
+    if (files instanceof Error) yield { name, node, part: 'files', ...stateOf(files) };
+    else if (files?.isComplete === false)
+      yield {
+        name,
+        node,
+        part: 'files',
+        state: 'damaged',
+        problem: 'some could not be read for any backup',
+      };
     else if (files !== undefined) included.push(files);
   }
   if (included.length < nodes.length) return;
@@ -105,6 +113,14 @@ export async function* checkAtRestKeys(
     options.atRestConfig ?? (needsFallback ? await options.fallbackConfig?.() : undefined);
   if (config !== undefined) yield* resultOf(tryAtRestKeys(samples, [config]), name);
   else for (const { atRest, archive } of included) yield* resultOf(atRest, name, archive.node);
+}
+
+/** Returns the nodes that a restore of the whole cluster needs. Retired ones may have stale keys. */
+function currentNodes({ nodes, own }: StoredFiles, members: readonly string[]): string[] {
+  // k3s and RKE2 name a member after its host, with a random ending.
+  const hosts = members.map(nodeName).flatMap((name) => [name, name.replace(/-[0-9a-f]{8}$/, '')]);
+  const current = nodes.filter((node) => hosts.includes(node) || nodesOf(own).includes(node));
+  return current.length > 0 ? current : nodes.slice(-1);
 }
 
 function storedFilesOf(

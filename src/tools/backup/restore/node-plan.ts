@@ -1,13 +1,17 @@
 import { basename, dirname, resolve } from 'node:path';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { TreeReader } from '../../../base/platform/files/read-tree.js';
 import { shellWord } from '../../../base/shell-word.js';
+import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { copiedNode } from '../../pods/copied-node.js';
+import { addControlPlane } from '../../pods/control-plane-files.js';
+import { copiedNode, encryptionFilesIn } from '../../pods/copied-node.js';
 import { encryptionFileIn, KUBEADM_MANIFESTS, type NodeFiles } from '../../pods/node-layout.js';
-import type { DecryptionKeys } from '../encryption/encryption-keys.js';
+import { BackupKeyError, type DecryptionKeys } from '../encryption/encryption-keys.js';
+import { ARCHIVE_LIMITS } from '../included/archive.js';
 import { nodeName } from '../included/archive-name.js';
 import { type AtRestKeys, readAtRestConfig, tryAtRestKeys } from '../included/at-rest-keys.js';
-import { encryptedSamples } from '../kubernetes-data.js';
+import { encryptedSamples, type StoredValue } from '../kubernetes-data.js';
 import { KnownMembers } from './known-members.js';
 import { type PodMember, podMemberIn } from './pod-member.js';
 import type { RecoveredSnapshot } from './recovered-snapshot.js';
@@ -40,6 +44,8 @@ export interface NodePlan {
   readonly files: FilesOfNode | undefined;
   /** What the keys that the node will have make of the data. */
   readonly atRest: AtRestKeys;
+  /** The nodes whose files the backups have. */
+  readonly storedNodes: readonly string[];
 }
 
 /** @throws ToolError, and the errors of `StoredFiles.of` */
@@ -55,19 +61,53 @@ export async function planNode(
     const hint = 'only backups that were made with --include or --include-control-plane have them';
     throw new ToolError('failed', 'the backups include no files', { hint });
   }
+  const storedNodes = stored?.nodes ?? [];
   if (hasFiles && (filesRoot !== undefined || localMember === undefined)) {
     const members = (await KnownMembers.of(snapshot.path)).names;
     // The files of a member are stored under its name, unless they came from `--include` alone.
     const areOfMembers = members.some((member) => stored.nodes.includes(nodeName(member)));
     const wanted = request.node ?? (areOfMembers ? (request.name ?? localMember?.name) : undefined);
-    const files = await stored.of(chooseNode(stored, wanted, members), samples, 'restore');
+    const files = await stored
+      .of(chooseNode(stored, wanted, members), samples, 'restore')
+      .catch(namingFiles);
     if (filesRoot !== undefined) await requireRoomFor(files.tree, filesRoot);
     const included = staticPods && (await podMemberIn(copiedNode(files.tree), resolve(staticPods)));
-    return { member: localMember ?? (included || undefined), files, atRest: files.atRest };
+    const plan = { member: localMember ?? (included || undefined), files, storedNodes };
+    if (filesRoot !== undefined) return { ...plan, atRest: files.atRest };
+    // The archive only says where the configuration is. The node will use the one that it has there,
+    // and if it has none, the restore of its files checks the keys.
+    const paths = (await encryptionFilesIn(files.tree)).filter((path) => thisNode.isFile(path));
+    return { ...plan, atRest: await keysOn(thisNode, paths, paths.length > 0 ? samples : []) };
   }
   const path = staticPods && (await encryptionFileIn(thisNode, staticPods));
-  const configs = path ? [await readAtRestConfig(thisNode, path)] : [];
-  return { member: localMember, files: undefined, atRest: tryAtRestKeys(samples, configs) };
+  const atRest = await keysOn(thisNode, path ? [path] : [], samples);
+  return { member: localMember, files: undefined, storedNodes, atRest };
+}
+
+async function keysOn(
+  node: NodeFiles,
+  paths: readonly string[],
+  samples: readonly StoredValue[],
+): Promise<AtRestKeys> {
+  return tryAtRestKeys(
+    samples,
+    await Promise.all(paths.map((path) => readAtRestConfig(node, path))),
+  );
+}
+
+function namingFiles(cause: unknown): never {
+  if (!(cause instanceof BackupKeyError)) throw cause;
+  throw new BackupKeyError(`the archive of the node's files cannot be read: ${cause.message}`, {
+    cause,
+  });
+}
+
+/** Returns a warning if this machine has the manifest of a member, but not all that its pods need. */
+export async function missingFileWarning({ manifest }: PodMember): Promise<string | undefined> {
+  const reader = new TreeReader(ARCHIVE_LIMITS);
+  await addControlPlane(reader, manifest);
+  const [problem] = reader.problems;
+  return problem && `the static pods may not start: ${shownText(problem)}`;
 }
 
 /** Returns the member that the kubelet starts once some files are back in their places. */

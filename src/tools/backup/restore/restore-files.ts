@@ -24,14 +24,20 @@ export function chooseNode(
   members: readonly string[],
 ): string {
   const list = nodes.slice(-SHOWN_NAMES).sort().join(', ');
-  const hint = `there are files of ${list}; choose with --node`;
-  if (wanted !== undefined) {
-    if (nodes.includes(nodeName(wanted))) return nodeName(wanted);
-    throw new ToolError('failed', `the backups have no files of ${shownText(wanted)}`, { hint });
-  }
+  const hint = `there are files of ${list}; if this machine replaces one of these nodes, choose with --node`;
   const host = nodeName(hostname());
-  const own =
-    nodes.find((node) => node === host) ?? nodes.find((node) => node === host.split('.')[0]);
+  const isThisHost = (node: string): boolean => node === host || node === host.split('.')[0];
+  const named = wanted ?? members.map(nodeName).find(isThisHost);
+  if (named !== undefined && nodes.includes(nodeName(named))) return nodeName(named);
+  if (
+    named !== undefined &&
+    (wanted !== undefined || members.some((name) => nodes.includes(nodeName(name))))
+  ) {
+    throw new ToolError('failed', `the backups have no files of ${shownText(named)}`, {
+      hint: `they have those of ${list}. A node without its files must join the restored cluster as a new one`,
+    });
+  }
+  const own = nodes.find(isThisHost);
   if (own !== undefined) return own;
   const [only = ''] = nodes;
   const isOneOfSeveral = members.length > 1 && members.map(nodeName).includes(only);

@@ -10,6 +10,7 @@ import type { Manifest } from '../manifest.js';
 import { isoText } from '../period.js';
 import type { Chain } from '../segments/chain.js';
 import type { BackupStore } from '../store.js';
+import { Ancestry } from '../timelines/ancestry.js';
 import { clustersOf } from '../timelines/clusters.js';
 import { earlierTimelines, timelineWith } from '../timelines.js';
 import { asProblem } from './check-problem.js';
@@ -95,10 +96,11 @@ export class StoredFiles {
     purpose: 'restore' | 'drill',
   ): Promise<FilesOfNode> {
     const history = [...this.#beforeRestore, ...this.#ofTimeline].filter((at) => at.node === node);
-    const at = this.#currentIn(history);
-    const [current, next, previous] = [history[at] as Archive, history[at + 1], history[at - 1]];
-    const others =
-      purpose === 'restore' ? [next, previous] : next?.backup === current.backup ? [next] : [];
+    const { current, doubt } = await this.#currentIn(history);
+    const at = history.indexOf(current);
+    const [next, previous] = [history[at + 1], history[at - 1]];
+    const hidesFault = this.own.includes(current) && next?.backup !== current.backup;
+    const others = purpose === 'restore' ? [next, previous] : [hidesFault ? undefined : next];
 
     const first = await this.#read(current, history, samples).catch(asProblem);
     const problem = first instanceof Error ? first.message : lackOf(first.atRest);
@@ -111,21 +113,44 @@ export class StoredFiles {
       return { ...files, warnings: [warning, ...files.warnings] };
     }
     if (first instanceof Error) throw first;
-    return first;
+    return doubt === undefined ? first : { ...first, warnings: [doubt, ...first.warnings] };
   }
 
-  /** Returns the index of the last archive up to the state, or else of the first one after it. */
-  #currentIn(history: readonly Archive[]): number {
+  /** Returns the last archive up to the state, or else the closest one, with a warning. */
+  async #currentIn(history: readonly Archive[]): Promise<{ current: Archive; doubt?: string }> {
     const { revision, untilMillis = Number.POSITIVE_INFINITY } = this.#state;
     const firstOwn = history.find((archive) => this.own.includes(archive));
     const isReached = (archive: Archive): boolean => {
-      if (this.#beforeRestore.includes(archive)) return true;
+      if (this.#beforeRestore.includes(archive)) return false;
       if (archive.revision !== revision) return archive.revision < revision;
       if (archive === firstOwn) return true;
       const isOfOtherBackup = firstOwn !== undefined && archive.backup !== firstOwn.backup;
       return archive.millis <= untilMillis && !isOfOtherBackup;
     };
-    return Math.max(0, history.findLastIndex(isReached));
+    const reached = history.findLast(isReached) ?? (await this.#inherited(history));
+    if (reached !== undefined) return { current: reached };
+    const current =
+      history.find((each) => this.#ofTimeline.includes(each)) ?? (history.at(-1) as Archive);
+    const doubt = `${current.node} has no files that are known to be of this state; those of ${isoText(current.millis)} are used`;
+    return { current, doubt };
+  }
+
+  /** Returns the last archive up to the state that the cluster was restored to, if that is known. */
+  async #inherited(history: readonly Archive[]): Promise<Archive | undefined> {
+    if (!history.some((archive) => this.#beforeRestore.includes(archive))) return undefined;
+    const { store, inventory } = this.#state;
+    const ancestry = new Ancestry(inventory.timelines, { store, keys: this.#keys });
+    let { revision } = this.#state;
+    let { branch } = await ancestry.originOf(timelineWith(inventory.timelines, this.#state));
+    for (; branch !== undefined; { branch } = await ancestry.originOf(branch.parent)) {
+      revision = Math.min(revision, branch.revision);
+      const backups = branch.parent.chains.map(({ manifest }) => manifest.name);
+      const found = history.findLast(
+        (each) => backups.includes(each.backup) && each.revision <= revision,
+      );
+      if (found !== undefined) return found;
+    }
+    return undefined;
   }
 
   /** Reads an archive. If it is incomplete, the last complete one supplies what it lacks. */

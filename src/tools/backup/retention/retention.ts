@@ -30,6 +30,7 @@ export const AMBIGUOUS_PERIOD = 'the period may be meant as months, so nothing i
 
 /** Bounds what is kept for nodes, in case each backup comes from a pod with a new host name. */
 const MAX_KEPT_NODES = 9;
+const RETIRED_NODE_MILLIS = 30 * DAY;
 
 type Backups = Pick<Inventory, 'entries' | 'chains' | 'orphans' | 'nowMillis' | 'files'>;
 
@@ -77,15 +78,16 @@ function controlPlaneNodes({ files }: Backups): ControlPlaneNodes {
 
 /**
  * A node that is lost stores no more files, and the backups of the others must not push out its last
- * ones. They stay until files are stored for other members, so those of a retired node do go.
+ * ones. They go when other nodes have stored theirs for {@link RETIRED_NODE_MILLIS}.
  */
 function lastWithFiles(
   manifests: readonly Manifest[],
   nodes: ControlPlaneNodes,
 ): ReadonlyMap<Manifest, string> {
-  const members = manifests.findLast((manifest) => nodes(manifest).length > 0)?.members_digest;
+  const newest = manifests.findLast((manifest) => nodes(manifest).length > 0);
+  const sinceMillis = newest ? completeMillis(newest) - RETIRED_NODE_MILLIS : 0;
   const last = new Map<string, Manifest>();
-  for (const manifest of manifests.filter(({ members_digest }) => members_digest === members)) {
+  for (const manifest of manifests.filter((each) => completeMillis(each) >= sinceMillis)) {
     for (const node of nodes(manifest)) {
       last.delete(node);
       last.set(node, manifest);
