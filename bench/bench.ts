@@ -14,6 +14,7 @@ import { findFigures } from './find-bench.js';
 import { FlagBench } from './flag-bench.js';
 import { followFigures } from './follow-bench.js';
 import { goClientFigures } from './go-client-bench.js';
+import { includedFilesFigures } from './included-files-bench.js';
 import { largeFigures } from './large-bench.js';
 import { listFigures } from './list-bench.js';
 import type { LoadResult } from './load/job.js';
@@ -140,6 +141,7 @@ export class Bench {
     if (only.some((name) => name === 'files' || name === 'snapshot'))
       figures.push(...(await this.#files.run()));
     if (only.includes('backup')) figures.push(...(await this.#backups.run()));
+    if (only.includes('included-files')) figures.push(...(await includedFilesFigures(this.#parts)));
     if (only.includes('window')) figures.push(...(await this.#window.run()));
     if (only.includes('everyday')) figures.push(...(await everydayFigures(this.#parts)));
     if (only.includes('follow')) figures.push(...(await followFigures(this.#parts)));

@@ -2,15 +2,13 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { shellWord } from '../src/base/shell-word.js';
-import { fillSettings } from './gigabyte.js';
+import { fillSettings, KEYS_PER_MEGABYTE } from './gigabyte.js';
 import type { ServerKind } from './options.js';
 import type { BenchParts } from './parts.js';
 import type { Figure } from './results.js';
 import { toolFigures } from './tool-figures.js';
 import { runTool, type ToolRun } from './tool-process.js';
 
-/** Keys with values of 2 kB that make a database of one megabyte. */
-const KEYS_PER_MEGABYTE = 500;
 /** From this size on, the start of a process no longer counts, and the second targets apply. */
 const LARGE_MEGABYTES = 1000;
 /** 250 MB. */

@@ -24,6 +24,9 @@ export function fillGigabyte(port: number, manyKeys: number): Promise<void> {
   });
 }
 
+/** So many keys of {@link fillSettings} make a database of one megabyte. */
+export const KEYS_PER_MEGABYTE = 500;
+
 /** Puts JSON documents of almost 2 kB, which compress to about a seventh. */
 export function fillSettings(port: number, keys: number): Promise<void> {
   const random = randomNumbers();

@@ -22,7 +22,7 @@ export interface BenchOptions {
   readonly benchmark: string | undefined;
   /** Size of the values in the workload `large`. */
   readonly gigabytes: number;
-  /** Size of the database in the workload `everyday`. */
+  /** Size of the database in the workloads `everyday` and `included-files`. */
   readonly megabytes: number;
   /** Number of rounds of changes in the workload `apiserver`. */
   readonly rounds: number;
@@ -52,7 +52,8 @@ Measures this server and a real etcd side by side, with the same load, on the sa
   --etcd PATH      the real etcd, beside its etcdctl and etcdutl (default /usr/bin/etcd)
   --benchmark PATH the program tools/benchmark of etcd's sources, for go-client
   --gigabytes N    size of the values for large (default 2)
-  --megabytes N    size of the database for everyday, which needs zstd (default 200)
+  --megabytes N    size of the database for included-files, and for everyday, which needs zstd
+                   (default 200)
   --rounds N       rounds of changes for apiserver (default 15)
   --json FILE      write all results there, too
   --profile DIR    write a CPU profile of our server for each workload to DIR, and a summary

@@ -42,6 +42,7 @@ export const WORKLOAD_NAMES = [
   'snapshot',
   'files',
   'backup',
+  'included-files',
   'window',
   'everyday',
   'follow',
