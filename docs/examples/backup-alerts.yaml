@@ -44,6 +44,22 @@ groups:
           severity: critical
         annotations:
           summary: "The newest state of {{ $labels.job }} that can be restored is {{ $value | humanizeDuration }} old"
+      - alert: EtcdBackupNodeFailing
+        # Any node can back up the data, but only its own files. A continuous backup makes up for the
+        # files that its full backup has missed. A server's last attempt grows old once it no longer leads.
+        expr: >-
+          time() - etcdkit_backup_follow_last_success_timestamp_seconds > 1800
+          or (
+            etcdkit_backup_last_succeeded == 0
+            and time() - etcdkit_backup_last_success_timestamp_seconds > 3 * 3600
+            and time() - etcdkit_backup_last_timestamp_seconds < 27 * 3600
+            unless etcdkit_backup_follow_last_timestamp_seconds
+          )
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backups of {{ $labels.job }} on {{ $labels.instance }} have stopped, fail, or lack files of that node"
       - alert: EtcdBackupWindowShort
         # 14 days are the retention period (--keep-within).
         expr: >-

@@ -1,11 +1,10 @@
-# Continuous backup of a kubeadm cluster's etcd, encrypted, kept two weeks. See ../backups.md.
+# Continuous backup of a kubeadm control plane, encrypted, kept two weeks. See ../backups.md.
 apiVersion: apps/v1
-kind: Deployment
+kind: DaemonSet
 metadata:
   name: etcd-follow
   namespace: kube-system
 spec:
-  replicas: 1
   selector:
     matchLabels: { app: etcd-follow }
   template:
@@ -19,15 +18,6 @@ spec:
         node-role.kubernetes.io/control-plane: ""
       tolerations:
         - { key: node-role.kubernetes.io/control-plane, effect: NoSchedule }
-        # Move to another node before the API server compacts what is not stored yet.
-        - key: node.kubernetes.io/unreachable
-          effect: NoExecute
-          operator: Exists
-          tolerationSeconds: 30
-        - key: node.kubernetes.io/not-ready
-          effect: NoExecute
-          operator: Exists
-          tolerationSeconds: 30
       containers:
         - name: follow
           image: registry.example.com/etcdkit:0.1.0
@@ -41,10 +31,8 @@ spec:
             - --keep-within=14d
             - --keep=1M:12
             - --metrics-file=/var/lib/node_exporter/etcd-backup.prom
-            - --endpoints=https://127.0.0.1:2379
-            - --cacert=/etc/kubernetes/pki/etcd/ca.crt
-            - --cert=/etc/kubernetes/pki/etcd/healthcheck-client.crt
-            - --key=/etc/kubernetes/pki/etcd/healthcheck-client.key
+            - --kubeadm
+            - --include-control-plane
           # BACKUP_TO, BACKUP_RECIPIENT and the credentials of the bucket
           envFrom:
             - secretRef: { name: etcd-follow }
@@ -58,13 +46,30 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
+          # If the static pods read files in other places, mount those too, at the same paths.
           volumeMounts:
-            - { name: certificates, mountPath: /etc/kubernetes/pki/etcd, readOnly: true }
+            - { name: kubernetes, mountPath: /etc/kubernetes, readOnly: true }
+            - { name: kubelet-pki, mountPath: /var/lib/kubelet/pki, readOnly: true }
+            - { name: kubelet-config, mountPath: /var/lib/kubelet/config.yaml, readOnly: true }
+            - { name: kubelet-flags, mountPath: /var/lib/kubelet/kubeadm-flags.env, readOnly: true }
+            - name: kubelet-instance
+              mountPath: /var/lib/kubelet/instance-config.yaml
+              readOnly: true
             - { name: metrics, mountPath: /var/lib/node_exporter }
             - { name: temporary, mountPath: /tmp }
       volumes:
-        - name: certificates
-          hostPath: { path: /etc/kubernetes/pki/etcd, type: Directory }
+        - name: kubernetes
+          hostPath: { path: /etc/kubernetes, type: Directory }
+        # Not all of /var/lib/kubelet, which has the volumes of other pods.
+        - name: kubelet-pki
+          hostPath: { path: /var/lib/kubelet/pki, type: Directory }
+        - name: kubelet-config
+          hostPath: { path: /var/lib/kubelet/config.yaml, type: File }
+        - name: kubelet-flags
+          hostPath: { path: /var/lib/kubelet/kubeadm-flags.env, type: File }
+        # Remove this volume and its mount if the nodes lack the file, as before Kubernetes 1.34.
+        - name: kubelet-instance
+          hostPath: { path: /var/lib/kubelet/instance-config.yaml, type: File }
         - name: metrics
           hostPath: { path: /var/lib/node_exporter, type: DirectoryOrCreate }
         - name: temporary

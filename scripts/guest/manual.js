@@ -15,9 +15,7 @@ export const STEPS = {
   install: block('installing.md', 'mkdir /opt/etcdkit'),
   startSingle: block('operating.md', 'enable --now etcd'),
   startMember: block('operating.md', 'cp a/etcd.service'),
-  makeKey: block('backups.md', 'age-keygen -o key.txt'),
-  addBackupUser: block('backups.md', 'useradd'),
-  startFollower: block('backups.md', 'enable --now etcd-follow'),
+  startFollower: block('backups.md', 'enable --now etcd-follow').match(/^systemctl .*/m)[0],
   startTimer: block('backups.md', 'enable --now etcd-backup.timer'),
   restoreInPlace: block('disaster-recovery.md', 'systemctl stop etcd'),
   encryptVolume: block('security.md', 'luksFormat'),
@@ -29,12 +27,13 @@ export async function copyUnits(machine, ...names) {
   for (const name of names) await machine.write(`/etc/systemd/system/${name}`, unitText(name));
 }
 
-/** What "Store every change" asks for before a unit is started, for a directory as the store. */
+/** What "etcd without Kubernetes" asks for before a unit is started, for a directory as the store. */
 export async function prepareBackups(machine) {
-  await machine.show(`${STEPS.makeKey}install -D -m 644 -t /etc/etcdkit recipients.txt`);
+  await machine.show(`age-keygen -o key.txt; age-keygen -y key.txt >recipients.txt
+    install -D -m 644 -t /etc/etcdkit recipients.txt`);
   // An emulated processor needs the longer time-outs.
-  const settings = 'BACKUP_TO=/var/backups/etcd ETCDCTL_{DIAL,COMMAND}_TIMEOUT=60s';
+  const settings =
+    'BACKUP_TO=/var/backups/etcd BACKUP_KUBERNETES=false ETCDCTL_{DIAL,COMMAND}_TIMEOUT=60s';
   await machine.show(`umask 077; printf '%s\\n' ${settings} >/etc/etcdkit/backup.env`);
-  await machine.show(STEPS.addBackupUser);
   await copyUnits(machine, 'etcd-follow.service', 'etcd-backup.service', 'etcd-backup.timer');
 }

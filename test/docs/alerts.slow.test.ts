@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import BackupFollow from '../../src/commands/backup/follow.js';
@@ -70,8 +71,17 @@ async function recordRuns(root: string) {
     };
     const followed = await following().finally(() => follower.child.kill('SIGKILL'));
     await follower.done;
+    const recipient = await identityToRecipient(await generateX25519Identity());
+    const lacking = [
+      `--to=${root}/lacking`,
+      `--recipient=${recipient}`,
+      `--include=${root}/none`,
+      ...up,
+    ];
     return {
       ...followed,
+      lackingFiles: await followFailing(join(root, 'lacking-follow.prom'), lacking),
+      backupLackingFiles: await run(BackupRun, 'lacking-cron.prom', ...lacking),
       followerFailure: await run(BackupFollow, 'follow.prom', `--to=${store}`, ...down),
       followerFirstFailure: await run(BackupFollow, 'new-follow.prom', `--to=${store}`, ...down),
       backup: await run(BackupRun, 'cron.prom', `--to=${store}`, ...up),
@@ -86,6 +96,32 @@ async function recordRuns(root: string) {
   } finally {
     refusing.release();
     await etcd.stop();
+  }
+}
+
+/** Runs a follower that keeps failing. Returns what it writes at its start, and at an interval. */
+async function followFailing(file: string, flags: readonly string[]) {
+  const follower = startBinary('etcdkit', [
+    'backup',
+    'follow',
+    '--interval=200ms',
+    `--metrics-file=${file}`,
+    ...flags,
+  ]);
+  const value = async (name: string) =>
+    (await readMetricsFile(file)).get(`etcdkit_backup_follow_last_${name}`);
+  try {
+    const start = await changeBy(file, () =>
+      until('the follower fails', async () => (await value('succeeded')) === 0),
+    );
+    const interval = await changeBy(file, async () => {
+      const last = await value('timestamp_seconds');
+      await until('it reports again', async () => (await value('timestamp_seconds')) !== last);
+    });
+    return { start, interval };
+  } finally {
+    follower.child.kill('SIGKILL');
+    await follower.done;
   }
 }
 
@@ -150,14 +186,19 @@ const STORIES: Story[] = [
     () => [
       { runs: [hourly(HOUR), { change: did.backupFailure, from: HOUR, every: HOUR }, drills()] },
     ],
-    [[2 * HOUR], [4 * HOUR, 'Missing'], [2 * DAY, 'Missing'], [9 * DAY, 'Missing']],
+    [
+      [2 * HOUR],
+      [4 * HOUR, 'Missing', 'NodeFailing'],
+      [2 * DAY, 'Missing', 'NodeFailing'],
+      [9 * DAY, 'Missing', 'NodeFailing'],
+    ],
   ],
   [
     'a cron job that has never succeeded',
     () => [{ runs: [{ change: did.backupFirstFailure, every: HOUR }] }],
     [
-      [HOUR, 'Missing'],
-      [2 * DAY, 'Missing', 'DrillMissing'],
+      [HOUR, 'Missing', 'NodeFailing'],
+      [2 * DAY, 'Missing', 'NodeFailing', 'DrillMissing'],
     ],
   ],
   [
@@ -182,7 +223,10 @@ const STORIES: Story[] = [
   ],
   [
     'a follower that moves to another machine',
-    () => [{ runs: follower(HOUR) }, { runs: [...follower(undefined, HOUR), drills()] }],
+    () => [
+      { runs: follower(HOUR), goneAt: HOUR },
+      { runs: [...follower(undefined, HOUR), drills()] },
+    ],
     [[5 * HOUR, 'WindowShort']],
   ],
   [
@@ -208,15 +252,15 @@ const STORIES: Story[] = [
     ],
     [
       [90 * MINUTE, 'StateOld', 'WindowShort'],
-      [2 * DAY, 'StateOld', 'Missing', 'WindowShort'],
+      [2 * DAY, 'StateOld', 'Missing', 'NodeFailing', 'WindowShort'],
     ],
   ],
   [
     'a follower that has never reached its cluster',
     () => [{ runs: [{ change: did.followerFirstFailure, every: STEP }, drills()] }],
     [
-      [HOUR, 'StateOld'],
-      [2 * DAY, 'StateOld'],
+      [HOUR, 'StateOld', 'NodeFailing'],
+      [2 * DAY, 'StateOld', 'NodeFailing'],
     ],
   ],
   [
@@ -226,6 +270,39 @@ const STORIES: Story[] = [
       [90 * MINUTE, 'StateOld'],
       [2 * DAY, 'StateOld'],
     ],
+  ],
+  [
+    'one of two followers that stops',
+    () => [{ runs: follower() }, { runs: follower(HOUR) }],
+    [
+      [90 * MINUTE, 'WindowShort'],
+      [2 * HOUR, 'WindowShort', 'NodeFailing'],
+    ],
+  ],
+  [
+    'one of two followers that cannot read its files for a while',
+    () => [
+      { runs: follower() },
+      {
+        runs: [
+          { change: did.lackingFiles.start },
+          { change: did.lackingFiles.interval, every: STEP, until: 2 * HOUR },
+          { change: did.followerIdle, from: 2 * HOUR, every: STEP },
+        ],
+      },
+    ],
+    [
+      [HOUR, 'WindowShort', 'NodeFailing'],
+      [5 * HOUR, 'WindowShort'],
+    ],
+  ],
+  [
+    'one of two cron jobs that cannot read its files',
+    () => [
+      { runs: [hourly()] },
+      { runs: [hourly(HOUR), { change: did.backupLackingFiles, from: HOUR, every: HOUR }] },
+    ],
+    [[30 * MINUTE], [4 * HOUR, 'NodeFailing']],
   ],
   ['a drill that never ran', () => [{ runs: [hourly()] }], [[DAY], [2 * DAY, 'DrillMissing']]],
   [

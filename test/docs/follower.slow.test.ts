@@ -1,103 +1,126 @@
-import { execFileSync } from 'node:child_process';
-import { readFile, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { execa } from 'execa';
-import { expect, it, onTestFinished } from 'vitest';
-import { parse } from 'yaml';
-import BackupVerify from '../../src/commands/backup/verify.js';
-import { startEtcd } from '../../src/testing.js';
-import { binaryPath } from '../support/binary.js';
-import { hasKubernetes, kubernetesProgram } from '../support/control-plane.js';
-import { runCommand } from '../support/run-command.js';
-import { tempDir } from '../support/temp-dir.js';
+import { describe, expect, it } from 'vitest';
+import { parse, stringify } from 'yaml';
+import { shellWord } from '../../src/base/shell-word.js';
+import {
+  canRunNodes,
+  kubeadmNode,
+  kubernetesFiles,
+  setAtRestKeys,
+  startPod,
+} from '../support/nodes/kubeadm-node.js';
+import { Machine, privateNetwork } from '../support/nodes/machine.js';
+import { commandsUnder, operatorIn, settingsUnder, untilFollowing } from './backup-guide.js';
 import { readDocument } from './markdown.js';
+import { unitScript } from './unit-script.js';
 
-const UNIT = readDocument('docs/examples/etcd-follow.service');
+/* The set-ups of docs/backups.md, except the first, which test/interop/lost-control-plane has. */
 
-/** Runs a follower in `cwd` until it follows, stops it as a service manager does, and checks it. */
-async function expectFollower(cwd: string, words: readonly string[], endpoint?: string) {
-  const identity = await generateX25519Identity();
-  const recipient = await identityToRecipient(identity);
-  await writeFile(join(cwd, 'key.txt'), identity);
-  await writeFile(join(cwd, 'recipients.txt'), recipient);
-  const argv = words.slice(1).map((word) =>
-    word
-      .replace(/\$.BACKUP_TO./, 'store')
-      .replace('$(BACKUP_RECIPIENT)', recipient)
-      .replace(/\/etc\/(etcdkit|kubernetes)|\/var\/lib\/node_exporter/, '.'),
-  );
-  const patience = { ETCDCTL_DIAL_TIMEOUT: '60s', ETCDCTL_COMMAND_TIMEOUT: '60s' };
-  const env = { ...patience, HOME: cwd, ETCDCTL_ENDPOINTS: endpoint };
-  const options = {
-    cwd,
-    env,
-    extendEnv: false,
-    reject: false,
-    forceKillAfterDelay: false,
-  } as const;
-  const follower = execa(process.execPath, [binaryPath('etcdkit'), ...argv], options);
-  onTestFinished(() => void follower.kill('SIGKILL'));
-  follower.stdout?.on('data', (chunk) => chunk.includes('Storing all') && follower.kill('SIGTERM'));
-  expect(await follower).toMatchObject({ stderr: '', exitCode: 0 });
-  const metrics = join(cwd, 'etcd-backup.prom');
-  expect(await readFile(metrics, 'utf8')).toMatch(/^etcdkit_backup_restorable_until\S+ [1-9]/m);
-  const check = [join(cwd, 'store'), '--max-age=1h', '--drill', `--metrics-file=${metrics}`];
-  expect((await runCommand(BackupVerify, check)).exitCode).toBe(3);
-  expect((await runCommand(BackupVerify, [...check, `--identity=${cwd}/key.txt`])).exitCode).toBe(
-    0,
-  );
-  for (const [name] of readDocument('docs/examples/backup-alerts.yaml').matchAll(/etcdkit_\w+/g)) {
-    expect(await readFile(metrics, 'utf8')).toContain(`\n${name} `);
+const METRICS = '/var/lib/node_exporter/etcd-backup.prom';
+const K3S = '/var/lib/rancher/k3s/server';
+
+/** Returns a script that runs the DaemonSet's command with only its volumes, and no capabilities. */
+function podScript(node: Machine): string {
+  const { spec } = parse(readDocument('docs/examples/etcd-follow.yaml')).spec.template;
+  const [{ command, volumeMounts }] = spec.containers;
+  const lines: string[] = [];
+  for (const { name, mountPath, readOnly } of volumeMounts) {
+    const { hostPath } = spec.volumes.find((volume: { name: string }) => volume.name === name);
+    if (hostPath === undefined) continue;
+    // Only these directories are the machine's own.
+    expect(mountPath).toMatch(/^\/(etc|var\/lib)\//);
+    const source = shellWord(node.root + hostPath.path);
+    if (hostPath.type === 'DirectoryOrCreate') lines.push(`mkdir -p ${source}`);
+    lines.push(
+      `${hostPath.type === 'File' ? 'install -D /dev/null' : 'mkdir -p'} ${mountPath}`,
+      `mount -o bind,${readOnly ? 'ro' : 'rw'} ${source} ${mountPath}`,
+    );
   }
+  const words = command.join(' ').replace(/\$\((\w+)\)/g, '"$$$1"');
+  return [...lines, `exec setpriv --bounding-set=-all --inh-caps=-all ${words}`].join('\n');
 }
 
-it('the command of the systemd unit follows a cluster, with the metrics of the alerts', async () => {
-  const etcd = await startEtcd();
-  onTestFinished(() => etcd.stop());
-  const words = /^ExecStart=(.*)$/m.exec(UNIT)?.[1]?.split(' ') ?? [];
-  await expectFollower(await tempDir(), words, etcd.endpoint);
-});
+async function expectFilesOf(node: Machine, own: Machine): Promise<void> {
+  await own.run('etcdkit backup restore store --identity key.txt --files-to files');
+  expect(await kubernetesFiles(own, 'files')).toBe(await kubernetesFiles(node));
+  expect(await node.read(METRICS)).toContain('\netcdkit_backup_last_succeeded 1\n');
+}
 
-it.skipIf(!hasKubernetes)(
-  "the manifest's command follows with kubeadm's certificates",
-  async () => {
-    const cwd = await tempDir();
-    const apiVersion = 'kubeadm.k8s.io/v1beta4';
-    const settings = [
-      {
-        kind: 'InitConfiguration',
-        localAPIEndpoint: { advertiseAddress: '192.0.2.1' },
-        nodeRegistration: { name: 'node', criSocket: `unix://${cwd}/none` },
-      },
-      {
-        kind: 'ClusterConfiguration',
-        kubernetesVersion: 'v1.34.0',
-        certificatesDir: `${cwd}/pki`,
-        encryptionAlgorithm: 'ECDSA-P256',
-      },
-    ];
-    await writeFile(
-      `${cwd}/kubeadm.yaml`,
-      settings.map((each) => JSON.stringify({ apiVersion, ...each })).join('\n---\n'),
+async function plainMember(network: string): Promise<Machine> {
+  const machine = await Machine.create(network, 'server');
+  machine.start('exec etcd');
+  await machine.run('etcdkit wait --healthy');
+  return machine;
+}
+
+describe.skipIf(!canRunNodes)('on a machine of its own', () => {
+  it('the unit follows etcd without Kubernetes, with the metrics of the alerts', async () => {
+    const network = await privateNetwork();
+    const [operator, machine] = [await operatorIn(network), await plainMember(network)];
+    const follower = await operator.setUpBackup(machine, settingsUnder('etcd without Kubernetes'));
+    expect(await follower.stop('SIGTERM')).toBe(0);
+    expect(follower.log()).toMatch(/^Backup saved .*\.age .*\nStoring all .*\n$/);
+    expect(await machine.read(METRICS)).toMatch(/^etcdkit_backup_restorable_until\S+ [1-9]/m);
+    await operator.drill();
+    const metrics = (await machine.read(METRICS)) + (await operator.own.read(METRICS));
+    for (const [name] of readDocument('docs/examples/backup-alerts.yaml').matchAll(/etcdkit_\w+/g))
+      expect(metrics).toContain(`\n${name} `);
+  });
+
+  it("the DaemonSet's volumes have all files of a node", async () => {
+    const network = await privateNetwork();
+    const { own, store, recipient } = await operatorIn(network);
+    const node = await kubeadmNode(network);
+    const container = await Machine.create(network, node.name);
+    const follower = container.start(
+      `BACKUP_TO=${store} BACKUP_RECIPIENT=${recipient}\n${podScript(node)}`,
     );
-    for (const name of ['ca', 'server', 'healthcheck-client']) {
-      const argv = ['init', 'phase', 'certs', `etcd-${name}`, `--config=${cwd}/kubeadm.yaml`];
-      execFileSync(kubernetesProgram('kubeadm'), argv, { stdio: 'pipe' });
-    }
-    const files = { 'trusted-ca': 'ca.crt', cert: 'server.crt', key: 'server.key' };
-    const flags = Object.entries(files).map(
-      ([flag, file]) => `--${flag}-file=${cwd}/pki/etcd/${file}`,
-    );
-    const etcd = await startEtcd({
-      flags: [...flags, '--client-cert-auth', '--listen-client-urls=https://127.0.0.1:0'],
-    });
-    onTestFinished(() => etcd.stop());
-    const { containers } = parse(readDocument('docs/examples/etcd-follow.yaml')).spec.template.spec;
-    const words: string[] = containers[0].command;
-    await expectFollower(
-      cwd,
-      words.map((word) => word.replace('https://127.0.0.1:2379', etcd.url)),
-    );
-  },
-);
+    await untilFollowing(follower);
+    expect(await follower.stop('SIGTERM'), follower.log()).toBe(0);
+    await expectFilesOf(node, own);
+  });
+
+  it('the unit of the timer stores all files of a node', async () => {
+    const network = await privateNetwork();
+    const { own, store, recipient } = await operatorIn(network);
+    const node = await kubeadmNode(network);
+    await node.write('/etc/etcdkit/backup.env', `BACKUP_TO=${store}\n`);
+    await node.write('/etc/etcdkit/recipients.txt', recipient);
+    await node.run(unitScript(readDocument('docs/examples/etcd-backup.service')));
+    await expectFilesOf(node, own);
+  });
+
+  it('a node that is not lost goes back by the steps of docs/kubernetes.md', async () => {
+    const network = await privateNetwork();
+    const [operator, node] = [await operatorIn(network), await kubeadmNode(network)];
+    await node.run('etcdkit --kubeadm put color green');
+    await (await operator.setUpBackup(node)).stop('SIGTERM');
+    await node.run('etcdkit --kubeadm put color red');
+    await setAtRestKeys(node, 'mistake');
+    await node.powerOff();
+    await node.write('key.txt', await operator.own.read('key.txt'));
+    await node.run('mv /etc/kubernetes/manifests/* /var/lib/etcd/member .');
+    const [restore = ''] = commandsUnder('Restore a control plane');
+    await expect(operator.type(node, restore)).rejects.toThrow('/etc/kubernetes/enc/enc.yaml');
+    await operator.type(node, `mv /etc/kubernetes/enc/enc.yaml .\n${restore}`);
+    await startPod(node, 'etcd');
+    await node.run('etcdkit --kubeadm wait color --value green');
+  });
+
+  it('the steps for k3s bring back the token, and a snapshot that etcdutl restores', async () => {
+    const network = await privateNetwork();
+    const [operator, server] = [await operatorIn(network), await plainMember(network)];
+    const config = {
+      name: 'server-1a2b3c4d',
+      'data-dir': `${K3S}/db/etcd`,
+      'listen-client-urls': 'http://127.0.0.1:2379',
+    };
+    await server.write(`${K3S}/db/etcd/config`, stringify(config));
+    await server.write(`${K3S}/token`, 'K10::server:word\n');
+    const follower = await operator.setUpBackup(server, settingsUnder('k3s and RKE2'));
+    expect(await follower.stop('SIGTERM'), follower.log()).toBe(0);
+    const rebuilt = await operator.replace(server);
+    await operator.type(rebuilt, commandsUnder('k3s and RKE2')[0] ?? '');
+    expect(await rebuilt.read(`${K3S}/token`)).toBe('K10::server:word\n');
+    await rebuilt.run('etcdutl snapshot restore restored.db');
+  });
+});

@@ -42,7 +42,6 @@ it.skipIf(!hasKubernetes || release === undefined)(
     const here = (command: string): string =>
       command
         .trim()
-        .replace('--to backups', `--to ${site.store} ${site.recipientFlag}`)
         .replace(' backups', ' STORE')
         .replace('--data-dir restored', `--data-dir ${directory} --rev ${restored}`)
         .replace('1201', String(restored + 1));
@@ -61,6 +60,7 @@ it.skipIf(!hasKubernetes || release === undefined)(
       const { stdout } = await site.succeed(here(commands));
       expect(missingLine(shown, stdout), stdout).toBeUndefined();
     }
+    expect((await readdir(site.store)).filter((name) => name.endsWith('.db.gz'))).toEqual([]);
 
     await site.follow(() => plane.api.create(MAPS, { metadata: { name: 'later' } }));
     await site.member.client.kv.compact({ revision: await site.revision() });

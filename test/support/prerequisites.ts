@@ -3,7 +3,7 @@ import type { TestProject } from 'vitest/node';
 import type { Tier } from '../projects.js';
 import { hasChromium } from './browser.js';
 import { hasGcsServer } from './cloud-servers.js';
-import { canRunContainers } from './container-tools.js';
+import { canMakeNamespaces, canRunContainers } from './container-tools.js';
 import { EARLIER_COMMIT, hasEarlierCommit } from './earlier-build.js';
 import { hasKubernetes, missingKubernetesPrograms } from './kubernetes-programs.js';
 import { raftScenarios } from './raft-scenarios.js';
@@ -27,6 +27,7 @@ const OPTIONAL_PROGRAMS = [
   'promtool',
   'pytest-3',
   'restic',
+  'rsync',
   'shellcheck',
   'ssh-keygen',
   'systemd-analyze',
@@ -76,6 +77,7 @@ function missingServers(): string[] {
   if (!canRunContainers()) {
     notes.push('tests of the archive and the image: they need buildah, ip, and root with mounts');
   }
+  if (!canMakeNamespaces()) notes.push('tests of whole nodes: they need ip, and root with mounts');
   if (!hasEarlierCommit()) notes.push(`the rolling upgrade: this clone lacks ${EARLIER_COMMIT}`);
   if (!hasChromium) notes.push('tests of the page in a browser: there is no chromium');
   if (!hasS3Server) notes.push('tests with an S3 server: there is no Go 1.24 or later');

@@ -15,7 +15,7 @@ export async function trial(machine) {
   await machine.until(`journalctl -b -u etcd-follow | grep 'Storing all'`);
   await machine.show(STEPS.startTimer);
   await machine.show(`${ETCDCTL} put /trial/before reboot`);
-  // What root leaves in the store must not stop the services.
+  // A backup by hand must not stop the services.
   await machine.show(`etcdkit backup run --to ${STORE} --recipients-file recipients.txt
     etcdkit backup verify ${STORE} --identity key.txt --drill`);
   // As if the machine stayed off for hours: the timer must make up for it during the boot.
@@ -29,11 +29,7 @@ export async function trial(machine) {
   const log = await machine.show('journalctl -o cat -b -u etcd-backup');
   assert.match(log, /^Backup saved .*^Finished/ms);
   assert.equal(await valueAt(machine, '/trial/before'), 'reboot');
-  for (const unit of ['etcd', 'etcd-follow']) {
-    const user = await machine.show(`stat -c %U /proc/$(systemctl show -P MainPID ${unit})`);
-    assert.match(user, /^etcd/);
-  }
-  assert.equal(await machine.show('systemctl show -P User etcd-backup'), 'etcd-backup');
+  assert.equal(await machine.show('stat -c %U /proc/$(systemctl show -P MainPID etcd)'), 'etcd');
   assert.equal(await machine.show('stat -c %a /var/lib/etcd'), '700');
 
   // Only the follower has this write.
@@ -48,5 +44,5 @@ export async function trial(machine) {
   const results = await machine.show(`systemctl stop etcd-follow etcd
     systemctl show -P Result etcd-follow etcd`);
   assert.match(results, /^success\s+success$/);
-  return 'server, timer and follower run without root, also after a reboot; their backups restore';
+  return 'server, timer and follower run, also after a reboot; their backups restore';
 }

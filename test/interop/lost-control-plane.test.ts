@@ -1,0 +1,102 @@
+import { rm } from 'node:fs/promises';
+import { expect, it } from 'vitest';
+import { commandsUnder, operatorIn } from '../docs/backup-guide.js';
+import {
+  canRunNodes,
+  kubeadmNode,
+  kubernetesFiles,
+  setAtRestKeys,
+  startPod,
+} from '../support/nodes/kubeadm-node.js';
+import { type Machine, privateNetwork, type Service } from '../support/nodes/machine.js';
+import { until } from '../support/until.js';
+
+/* Follows docs/backups.md from the set-up of the backup to the recovery of all nodes. */
+
+const [RESTORE = '', START = ''] = commandsUnder('Restore a control plane');
+const [RESTART_KUBELET, WAIT = '', DOCTOR = ''] = START.split('\n');
+const SUPER_ADMIN = 'kubectl --kubeconfig=/etc/kubernetes/super-admin.conf';
+const ADMIN = 'kubectl --kubeconfig=admin.conf';
+
+async function startApiServer(node: Machine): Promise<Service> {
+  const server = await startPod(node, 'kube-apiserver');
+  const check = `${SUPER_ADMIN} get --raw /readyz; ${SUPER_ADMIN} get --raw /api/v1/namespaces/default`;
+  await server.until('the API server listens', () => server.log().includes('Serving securely'));
+  await server.until('the API server is ready', () => node.run(check).then(Boolean));
+  return server;
+}
+
+it.each(['Back up a control plane', 'Restore a control plane'])(
+  '"%s" takes at most five commands',
+  (heading) => {
+    const text = commandsUnder(heading)
+      .join('')
+      .replace(/<<'EOF'.*?\nEOF/s, '');
+    expect(text.trim().split(/\n|;|&&/).length).toBeLessThanOrEqual(5);
+  },
+);
+
+it.skipIf(!canRunNodes).each([1, 3])(
+  'the store and its key rebuild a control plane of %i',
+  async (size) => {
+    const network = await privateNetwork();
+    const operator = await operatorIn(network);
+    const { own } = operator;
+    const first = await kubeadmNode(network);
+    const nodes = [first];
+    while (nodes.length < size) nodes.push(await kubeadmNode(network, nodes));
+    const apiServer = await startApiServer(first);
+    await first.run(`${SUPER_ADMIN} create clusterrolebinding admins --clusterrole=cluster-admin \\
+    --group=kubeadm:cluster-admins --serviceaccount=default:robot`);
+    await own.write('admin.conf', await first.read('/etc/kubernetes/admin.conf'));
+    await own.write('ca.crt', await first.read('/etc/kubernetes/pki/ca.crt'));
+    await own.run(`${ADMIN} create serviceaccount robot
+    ${ADMIN} create token robot >token
+    ${ADMIN} create secret generic early --from-literal=word=before`);
+    const followers: Service[] = [];
+    for (const node of nodes) followers.push(await operator.setUpBackup(node));
+
+    for (const node of nodes) await setAtRestKeys(node, 'key2', 'key1');
+    await apiServer.stop();
+    await startApiServer(first);
+    await own.run(`${ADMIN} create secret generic late --from-literal=word=after`);
+    // Each node stores its files at its own interval.
+    for (const follower of followers)
+      await follower.until('the new key is stored', () =>
+        /^Stored .*^Stored /ms.test(follower.log()),
+      );
+    const stored = 'etcdkit get /registry/secrets/default/late --from store --identity key.txt';
+    await until('the Secret is stored', async () => (await own.run(stored)).includes(':key2:'));
+    expect(await operator.drill()).toMatch(/at-rest keys of .*: sound .*key2/);
+
+    const files = await Promise.all(nodes.map((node) => kubernetesFiles(node)));
+    const rebuilt = await Promise.all(nodes.map(operator.replace));
+    for (const { root } of nodes) await rm(root, { recursive: true });
+    for (const follower of followers) expect(follower.log()).not.toMatch(/warning|error/i);
+
+    const [restored = first, ...others] = rebuilt;
+    const report = await operator.type(restored, RESTORE);
+    const printed = report.match(/(?<=^ +)(etcdkit|systemctl) .*/gm) ?? [];
+    expect(printed.slice(others.length)).toEqual([RESTART_KUBELET, DOCTOR]);
+    for (const [at, node] of others.entries()) await node.run(printed[at] ?? '');
+    expect(await Promise.all(rebuilt.map((node) => kubernetesFiles(node)))).toEqual(files);
+    for (const node of rebuilt) await startPod(node, 'etcd');
+    for (const node of rebuilt) await node.run(WAIT);
+    await startApiServer(others.at(-1) ?? restored);
+    expect((await restored.run('etcdkit --kubeadm member list')).match(/started/g)).toHaveLength(
+      size,
+    );
+
+    const server = /server: (\S+)/.exec(await own.read('admin.conf'))?.[1];
+    const robot = `kubectl --server=${server} --certificate-authority=ca.crt --token="$(cat token)"`;
+    for (const client of [ADMIN, robot]) {
+      const words = await own.run(`${client} get secrets early late -o 'jsonpath={..data.word}'`);
+      expect(words.split(' ').map(atob)).toEqual(['before', 'after']);
+    }
+    expect(await restored.run(DOCTOR)).toContain(`${size} member`);
+
+    expect(await (await operator.setUpBackup(restored)).stop('SIGTERM')).toBe(0);
+    expect(await restored.read('/var/lib/node_exporter/etcd-backup.prom')).toContain('_reset 0\n');
+    expect(await operator.drill()).toMatch(/restored and used \(revision \d{10}/);
+  },
+);
