@@ -147,11 +147,11 @@ describe('a location with a colon', () => {
   it('is refused in the spellings of scp and restic', async () => {
     const backUpTo = await inEmptyDirectory();
     for (const [to, advice] of Object.entries({
-      'keeper@127.0.0.1:nightly': "| ssh keeper@127.0.0.1 'cat > nightly/etcd.db.gz'",
-      'sftp:me@nas:/srv': "ssh me@nas 'cat > /srv/etcd.db.gz'",
-      'me@[::1]:x': 'me@::1',
-      'nas.invalid:etcd': 'ssh nas.invalid ',
-      'nas:': 'ssh nas ',
+      'keeper@127.0.0.1:nightly': 'backups/ keeper@127.0.0.1:nightly/\n',
+      'sftp:me@nas:/srv': 'backups/ me@nas:/srv/\n',
+      'me@[::1]:x': "backups/ 'me@[::1]:x/'\n",
+      'nas.invalid:~/etcd/': 'backups/ nas.invalid:etcd/\n',
+      'nas:': 'backups/ nas:./\n',
       's3:bucket': 's3://bucket\n',
       's3:/bucket/etcd': 's3://bucket/etcd\n',
       's3:http://127.0.0.1:9000/bucket': "'s3://bucket?endpoint=http://127.0.0.1:9000'",

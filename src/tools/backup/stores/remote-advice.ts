@@ -8,9 +8,13 @@ export function remoteAdvice(location: string): string {
   if (/^(?:b2|swift|rest|rclone|sftp)$/i.test(host)) {
     return "Mount the storage, or use its S3 interface: 's3://BUCKET/PREFIX?endpoint=URL'";
   }
-  const file = `${path.replace(/^~\/?|^:/, '') || '.'}/etcd.db.gz`;
-  const ssh = `ssh ${shellWord(host.replace(/[[\]]/g, ''))} ${shellWord(`cat > ${shellWord(file)}`)}`;
-  return `Mount the remote directory, or send one snapshot (add your flags for connection and encryption):\n  etcdkit backup run --to - | ${ssh}`;
+  const copy = shellWord(`${host}:${(path.replace(/^~(\/|$)/, '') || '.').replace(/\/?$/, '/')}`);
+  // With these flags rsync only adds complete files, so no failure here can harm the copy.
+  return [
+    'Mount the remote directory, or copy a local store (add your flags for connection and encryption):',
+    `  etcdkit backup run --to backups && rsync -a --ignore-existing --exclude='.*' backups/ ${copy}`,
+    '"etcdkit backup prune" removes old backups, on each of the two machines.',
+  ].join('\n');
 }
 
 function bucketUrl(backend: string, path: string): string | undefined {
