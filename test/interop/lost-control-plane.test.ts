@@ -67,7 +67,9 @@ it.skipIf(!canRunNodes).each([1, 3])(
       );
     const stored = 'etcdkit get /registry/secrets/default/late --from store --identity key.txt';
     await until('the Secret is stored', async () => (await own.run(stored)).includes(':key2:'));
-    expect(await operator.drill()).toMatch(/at-rest keys of .*: sound .*key2/);
+    const drill = await operator.drill();
+    for (const { name } of nodes)
+      expect(drill).toMatch(new RegExp(`keys of ${name}: sound .*key2`));
 
     const files = await Promise.all(nodes.map((node) => kubernetesFiles(node)));
     const rebuilt = await Promise.all(nodes.map(operator.replace));
