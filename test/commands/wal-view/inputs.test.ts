@@ -26,6 +26,7 @@ import { startEtcd } from '../../../src/testing.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { flip, writeMember } from '../../tools/replay/written-member.js';
 import { keysIn } from '../../tools/salvage/support.js';
+import { zstdOf } from '../sources/support.js';
 import { piped } from './support.js';
 
 /** The last write is only in the WAL. */
@@ -49,6 +50,11 @@ const FORMS: Record<string, (path: string) => Promise<string>> = {
   },
   'a tar.gz': (path) => packed(path, 'tar.gz'),
   'a tar of member/': (path) => packed(join(path, 'member'), 'tar'),
+  'a tar.zst': async (path) => {
+    const archive = await packed(path, 'tar');
+    await writeFile(`${archive}.zst`, zstdOf(await readFile(archive)));
+    return `${archive}.zst`;
+  },
   'a zip': (path) => packed(path, 'zip'),
 };
 

@@ -26,7 +26,7 @@ it.each(['gnu', 'pax'])(
     execFileSync('tar', ['-czSf', 'a.tgz', `--format=${format}`, ...names, 'plain'], { cwd });
 
     const read: string[] = [];
-    for await (const { name, content } of archivedFiles(nodeFs, join(cwd, 'a.tgz'), 'tar.gz')) {
+    for await (const { name, content } of archivedFiles(nodeFs, join(cwd, 'a.tgz'))) {
       const original = await sha256Of(oneByOne([await readFile(join(cwd, name))]));
       expect(content && (await sha256Of(content())), name).toBe(original);
       read.push(name);

@@ -1,138 +1,88 @@
-import { humanizeBytes } from '../../../base/go-format.js';
-import { PACKING_HEAD_BYTES, type Packing, packingOf, packingText } from '../../../base/packing.js';
-import type { Fs } from '../../../base/platform/files/fs.js';
+import { PACKING_HEAD_BYTES, type Packing, packingOf } from '../../../base/packing.js';
 import { peek } from '../chunks.js';
-import { decompressed } from '../compression/compression.js';
-import { BackupDamage } from '../damage.js';
-import { decrypted } from '../encryption/encryption.js';
-import type { DecryptionKeys } from '../encryption/encryption-keys.js';
-import { DATABASE_HEAD_BYTES, isDatabaseHead } from './database-head.js';
-import { UnpackRefusal } from './refusal.js';
+import { tooLarge, UnpackRefusal } from './refusal.js';
 
 /*
- * Unpacks a snapshot that has no manifest, and that another tool may have made. Nothing says how
- * such a file was compressed or encrypted, so each format around the snapshot (a *layer*) is
- * recognized by its first bytes. For example, `snapshot.db.gz.age` has two layers.
+ * Removes the formats around a file (its *layers*), for snapshots, data directories and server logs
+ * alike. Names prove nothing, so each layer is recognized by its first bytes. For example,
+ * `snapshot.db.gz.age` has two layers.
  */
 
-const BEGIN = '-----BEGIN AGE ENCRYPTED FILE-----';
-const END = '-----END AGE ENCRYPTED FILE-----';
-/**
- * The longest line that is accepted in the text form of age (`age --armor`). A valid line has only
- * 64 characters.
- */
-const MAX_LINE_CHARACTERS = 1024;
-
-/**
- * Maximum number of formats around a snapshot. The text form of age counts as two: Base64, and the
- * encryption.
- */
+/** The text form of age counts as two: Base64, and the encryption. */
 const MAX_LAYERS = 4;
 
-type Chunks = AsyncGenerator<Uint8Array>;
+export type Chunks = AsyncGenerator<Uint8Array>;
 
-export interface LayerOptions {
-  readonly fs: Fs;
-  /** Only needed if the file is encrypted. */
-  readonly keys: DecryptionKeys | undefined;
-  /** Size limit of the snapshot, and of each form in between. */
-  readonly maxBytes: number;
-  /**
-   * Start of the paths of temporary files. A zip archive has its table of contents at the end and
-   * cannot be read as a stream, so it is first copied to such a file.
-   */
-  readonly temporaryPrefix: string;
-  readonly signal: AbortSignal | undefined;
+/** For each format, the function that removes it. `depth` counts the layers around that one. */
+export type Decoders = Partial<Record<Packing, (chunks: Chunks, depth: number) => Chunks>>;
+
+const DECOMPRESSORS: Decoders = {
+  async *gzip(chunks) {
+    yield* (await import('../compression/compression.js')).decompressed(chunks);
+  },
+  async *zstd(chunks) {
+    yield* (await import('./zstd.js')).unzstd(chunks);
+  },
+};
+
+interface LayerOptions {
+  /** Size limit of the content, and of each form in between. */
+  readonly maxBytes?: number;
+  /** How much of the content to read ahead. */
+  readonly headBytes?: number;
+  /** The formats to remove besides gzip and zstd. */
+  readonly decoders?: Decoders;
+  readonly signal?: AbortSignal | undefined;
 }
 
-/**
- * Yields the snapshot in a file that any tool may have made. Removes age, gzip, zip and zstd, in
- * the order that the content shows.
- * @throws BackupDamage, BackupKeyError, UnpackRefusal, and the errors of `file`
- */
-export async function* withoutLayers(file: Chunks, options: LayerOptions): Chunks {
-  const opened = [file];
+export interface Content {
+  /** The first bytes. */
+  readonly start: Buffer;
+  /** All bytes, including `start`. */
+  readonly chunks: Chunks;
+  /** Set if the content is an archive, or has a format without a decoder. */
+  readonly packing: Packing | undefined;
+  /** How many layers were removed. */
+  readonly depth: number;
+  /** Closes all layers and the file. */
+  close(): Promise<void>;
+}
+
+/** @throws UnpackRefusal, and the errors of `file` and of the decoders */
+export async function openLayers(file: Chunks, options: LayerOptions = {}): Promise<Content> {
+  const decoders: Decoders = { ...DECOMPRESSORS, ...options.decoders };
+  const { headBytes = PACKING_HEAD_BYTES } = options;
+  const opened: Chunks[] = [file];
+  const close = async (): Promise<void> => {
+    for (const chunks of opened) await chunks.return(undefined);
+  };
   try {
     for (let chunks = file, depth = 0; ; depth++) {
-      const { start, all } = await peek(limited(chunks, options), DATABASE_HEAD_BYTES);
+      const { start, all } = await peek(limited(chunks, options), headBytes);
       const packing = packingOf(start.subarray(0, PACKING_HEAD_BYTES));
-      if (packing === undefined) {
-        // If the unpacked content does not begin like a database, refuse it now. Otherwise up to
-        // `maxBytes` would be written to disk before anybody notices.
-        const isOther = depth > 0 && start.length >= DATABASE_HEAD_BYTES && !isDatabaseHead(start);
-        if (isOther) throw new BackupDamage('what it contains is no snapshot of etcd');
-        yield* all;
-        return;
-      }
+      const decode = packing && decoders[packing];
+      if (decode === undefined) return { start, chunks: all, packing, depth, close };
       if (depth === MAX_LAYERS) {
-        throw new UnpackRefusal(`it is packed more than ${MAX_LAYERS} times`, UNPACK_HINT);
+        throw new UnpackRefusal(`it is packed more than ${MAX_LAYERS} times`, 'unpack it first');
       }
-      chunks = await contentOf(all, packing, `${options.temporaryPrefix}.${depth}`, options);
+      chunks = decode(all, depth);
       opened.unshift(chunks);
     }
-  } finally {
-    for (const chunks of opened) await chunks.return(undefined);
+  } catch (error) {
+    await close();
+    throw error;
   }
 }
 
-const UNPACK_HINT = 'unpack it, and name the snapshot; etcdkit unpacks age, gzip, zip and zstd';
-
-async function contentOf(
+async function* limited(
   chunks: Chunks,
-  packing: Packing,
-  temporary: string,
-  { fs, keys }: LayerOptions,
-): Promise<Chunks> {
-  if (packing === 'age') return decrypted(chunks, keys);
-  if (packing === 'armored age') return unarmored(chunks);
-  if (packing === 'gzip') return decompressed(chunks);
-  if (packing === 'zstd') return (await import('./zstd.js')).unzstd(chunks);
-  if (packing === 'zip') return unzippedVia(fs, chunks, temporary);
-  throw new UnpackRefusal(packingText(packing), UNPACK_HINT);
-}
-
-async function* unzippedVia(fs: Fs, chunks: Chunks, path: string): Chunks {
-  const { unzipped } = await import('./zip.js');
-  const file = await fs.open(path, { write: true, exclusive: true });
-  try {
-    let written = 0;
-    for await (const chunk of chunks) {
-      await file.write([chunk], written);
-      written += chunk.length;
-    }
-    yield* unzipped(path);
-  } finally {
-    await file.close();
-    await fs.remove(path);
-  }
-}
-
-async function* limited(chunks: Chunks, { maxBytes, signal }: LayerOptions): Chunks {
+  { maxBytes = Number.POSITIVE_INFINITY, signal }: LayerOptions,
+): Chunks {
   let bytes = 0;
   for await (const chunk of chunks) {
     signal?.throwIfAborted();
     bytes += chunk.length;
-    if (bytes > maxBytes) {
-      const message = `it is larger than the limit of ${humanizeBytes(maxBytes)} when unpacked`;
-      throw new UnpackRefusal(message, '--max-unpacked-bytes raises the limit');
-    }
+    if (bytes > maxBytes) throw tooLarge(maxBytes);
     yield chunk;
-  }
-}
-
-/**
- * Decodes the text form of age (`age --armor`) as a stream. The decryption that follows finds any
- * changed or missing line.
- * @throws BackupDamage, and the errors of `chunks`
- */
-async function* unarmored(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  let unfinished = '';
-  for await (const chunk of chunks) {
-    const lines = (unfinished + Buffer.from(chunk).toString('latin1')).split(/\r?\n/);
-    unfinished = lines.pop() ?? '';
-    if (unfinished.length > MAX_LINE_CHARACTERS) {
-      throw new BackupDamage('it cannot be decrypted: its text form has a line that is too long');
-    }
-    yield Buffer.from(lines.filter((line) => line !== BEGIN && line !== END).join(''), 'base64');
   }
 }

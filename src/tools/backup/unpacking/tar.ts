@@ -24,6 +24,8 @@ export interface ArchivedFile {
   readonly size: number;
   /** The type, owner, mode and link target, if the archive is a tar. */
   readonly header?: Header;
+  /** False for a directory, a link, and a header that describes the archive. */
+  readonly isRegular: boolean;
   /** Valid until the next file is requested. Undefined for a link or an unsupported encoding. */
   readonly content: (() => AsyncIterable<Uint8Array>) | undefined;
 }
@@ -52,6 +54,7 @@ export async function* tarFiles(chunks: AsyncGenerator<Uint8Array>): AsyncGenera
         name: type === 'Directory' ? `${name}/` : name,
         size: Math.max(layout?.size ?? 0, storedBytes),
         header,
+        isRegular: type === 'SparseFile' || PLAIN_TYPES.includes(type),
         content,
       };
       await input.skipTo(end);

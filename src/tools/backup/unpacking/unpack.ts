@@ -10,7 +10,7 @@ import { decrypted } from '../encryption/encryption.js';
 import { BackupKeyError, type DecryptionKeys } from '../encryption/encryption-keys.js';
 import type { Manifest } from '../manifest.js';
 import { type BackupStore, StoreError } from '../store.js';
-import { withoutLayers } from './layers.js';
+import { withoutLayers } from './foreign-snapshot.js';
 import { MAX_UNPACKED_BYTES, UnpackRefusal } from './refusal.js';
 
 /*

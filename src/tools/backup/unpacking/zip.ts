@@ -3,6 +3,7 @@ import { type Entry, openPromise, type ZipFile } from 'yauzl';
 import { errorMessage } from '../../../base/errors.js';
 import { quoteGo } from '../../../base/go-format.js';
 import { isSystemError } from '../../../base/platform/errno.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
 import { peek } from '../chunks.js';
 import { BackupDamage } from '../damage.js';
 import { DATABASE_HEAD_BYTES, isDatabaseHead } from './database-head.js';
@@ -70,4 +71,25 @@ export async function* contentOf(archive: ZipFile, entry: Entry): AsyncGenerator
     yield chunk;
   }
   if (checksum >>> 0 !== entry.crc32) throw new Error('the checksum of its file is wrong');
+}
+
+/** A zip archive has its table of contents at the end, so a stream is first copied to `path`. */
+export async function* viaFile<Item>(
+  fs: Fs,
+  chunks: AsyncIterable<Uint8Array>,
+  path: string,
+  read: (path: string) => AsyncIterable<Item>,
+): AsyncGenerator<Item> {
+  const file = await fs.open(path, { write: true, exclusive: true });
+  try {
+    let written = 0;
+    for await (const chunk of chunks) {
+      await file.write([chunk], written);
+      written += chunk.length;
+    }
+    yield* read(path);
+  } finally {
+    await file.close();
+    await fs.remove(path);
+  }
 }

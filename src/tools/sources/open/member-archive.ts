@@ -1,14 +1,13 @@
 import { dirname, join } from 'node:path';
 import { errorMessage } from '../../../base/errors.js';
-import { humanizeBytes } from '../../../base/go-format.js';
 import { type OperationOptions, runStep } from '../../../base/operation.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { TIMES_FILE } from '../../../storage/revision-times.js';
-import { type ArchiveKind, archivedFiles } from '../../backup/unpacking/archive.js';
-import { MAX_UNPACKED_BYTES } from '../../backup/unpacking/refusal.js';
+import { archivedFiles } from '../../backup/unpacking/archive.js';
+import { UnpackBudget, UnpackRefusal } from '../../backup/unpacking/refusal.js';
 import type { ArchivedFile } from '../../backup/unpacking/tar.js';
 
 /*
@@ -16,7 +15,6 @@ import type { ArchivedFile } from '../../backup/unpacking/tar.js';
  * by the last part of its name, and the directories in the archive never become paths.
  */
 
-const MAX_FILES = 100_000;
 const UNPACK_HINT = 'unpack it, and name the directory of one member';
 const REPACK_HINT = 'make a new archive for each member';
 const ZEROS = Buffer.alloc(1024 * 1024);
@@ -39,18 +37,19 @@ export interface ArchiveOptions extends OperationOptions {
  */
 export async function unpackMember(
   archive: string,
-  kind: ArchiveKind,
   target: string,
   options: ArchiveOptions,
 ): Promise<string> {
-  const unpacker = new Unpacker(archive, target, options.maxBytes ?? MAX_UNPACKED_BYTES);
+  const unpacker = new Unpacker(archive, target);
+  const budget = new UnpackBudget(options.maxBytes);
   try {
     await runStep(`unpacking ${archive}`, options, async (report) => {
-      for await (const file of archivedFiles(nodeFs, archive, kind, report))
+      for await (const file of archivedFiles(nodeFs, archive, budget, report))
         await unpacker.take(file);
     });
   } catch (cause) {
     if (cause instanceof ToolError || options.signal?.aborted) throw cause;
+    if (cause instanceof UnpackRefusal) throw cause.about(archive);
     const message = `${archive} cannot be unpacked: ${shownText(errorMessage(cause))}`;
     if (!isSystemError(cause) || cause.syscall === undefined)
       throw new ToolError('invalid-input', message, { cause });
@@ -62,24 +61,19 @@ export async function unpackMember(
 class Unpacker {
   readonly #archive: string;
   readonly #target: string;
-  readonly #maxBytes: number;
   /** The directories in the archive from which `wal` and `snap` are filled. */
   readonly #origins = new Map<string, string>();
   readonly #walNames: string[] = [];
   readonly #written = new Set<string>();
   /** The paths in the archive at which `wal` and `snap` are links. */
   readonly #links = new Map<string, string>();
-  #files = 0;
-  #bytes = 0;
 
-  constructor(archive: string, target: string, maxBytes: number) {
+  constructor(archive: string, target: string) {
     this.#archive = archive;
     this.#target = target;
-    this.#maxBytes = maxBytes;
   }
 
-  async take({ name: path, size, content }: ArchivedFile): Promise<void> {
-    this.#count(size);
+  async take({ name: path, content }: ArchivedFile): Promise<void> {
     const steps = path.split(/[\\/]/).filter((step) => step !== '.');
     const name = steps.pop() ?? '';
     if (content === undefined && steps.at(-1) === 'member' && Object.hasOwn(FILE_NAMES, name))
@@ -121,19 +115,6 @@ class Unpacker {
     return join(this.#target, 'member', 'wal', first);
   }
 
-  /** An archive states each size before the content, so nothing beyond the limit is unpacked. */
-  #count(size: number): void {
-    this.#files += 1;
-    this.#bytes += size;
-    if (this.#files > MAX_FILES) throw this.#refusal(`has more than ${MAX_FILES} files`);
-    if (this.#bytes <= this.#maxBytes) return;
-    const limit = humanizeBytes(this.#maxBytes);
-    throw this.#refusal(
-      `is larger than the limit of ${limit} when unpacked`,
-      '--max-unpacked-bytes raises the limit',
-    );
-  }
-
   #requireOneMember(part: string, directory: string): void {
     const memberOf = (path: string) => /^(.*member)\/(wal|snap)$/.exec(path)?.[1];
     for (const [otherPart, other] of this.#origins) {
@@ -149,6 +130,12 @@ class Unpacker {
   #refusal(phrase: string, hint = UNPACK_HINT): ToolError {
     return new ToolError('invalid-input', `${this.#archive} ${phrase}`, { hint });
   }
+}
+
+/** Whether a path in an archive is that of a member's WAL, database or `.snap` file. */
+export function isMemberFile(path: string): boolean {
+  const [name = '', directory] = path.split(/[\\/]/).reverse();
+  return directory === 'member' || partOf(name, directory) !== undefined;
 }
 
 /** Returns the directory below `member` to which a file belongs, if it is a member's file. */

@@ -1,12 +1,11 @@
 import { basename, join, resolve } from 'node:path';
-import { constants, gunzipSync } from 'node:zlib';
 import { isError } from '../../../base/errors.js';
-import { packingOf } from '../../../base/packing.js';
+import { PACKING_HEAD_BYTES, packingOf } from '../../../base/packing.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { isReadOnce, linkDirectory } from '../../../base/platform/files/places.js';
 import { readBytes } from '../../../base/platform/files/whole-file.js';
-import type { ArchiveKind } from '../../backup/unpacking/archive.js';
+import { UnpackBudget } from '../../backup/unpacking/refusal.js';
 import type { ArchiveOptions } from './member-archive.js';
 
 /*
@@ -14,12 +13,7 @@ import type { ArchiveOptions } from './member-archive.js';
  * tools expect a data directory, so these forms are turned into one.
  */
 
-/** Enough of a gzip file to decompress the first header of a tar archive. */
-const HEAD_BYTES = 4096;
-/** A zip archive is searched for a WAL among this many files. */
-const MAX_SEARCHED_FILES = 100_000;
-
-export type MemberForm = ArchiveKind | 'member' | 'renamed member';
+export type MemberForm = 'archive' | 'member' | 'renamed member';
 
 /** Returns undefined for anything that is read as it is, or is no member's files. */
 export async function memberFormOf(path: string): Promise<MemberForm | undefined> {
@@ -27,11 +21,8 @@ export async function memberFormOf(path: string): Promise<MemberForm | undefined
     const stat = await nodeFs.stat(path);
     if (stat?.isDirectory) return await directoryFormOf(path);
     if (!stat?.size || (await isReadOnce(path))) return undefined;
-    const head = await readBytes(nodeFs, path, HEAD_BYTES);
-    const packing = packingOf(head);
-    if (packing === 'tar') return 'tar';
-    if (packing === 'zip') return (await hasZippedWal(path)) ? 'zip' : undefined;
-    return packing === 'gzip' && isGzippedTar(head) ? 'tar.gz' : undefined;
+    const isPacked = packingOf(await readBytes(nodeFs, path, PACKING_HEAD_BYTES)) !== undefined;
+    return isPacked && (await isMemberArchive(path)) ? 'archive' : undefined;
   } catch (error) {
     // The caller opens the path next, and reports this in its own words.
     if (isSystemError(error)) return undefined;
@@ -58,7 +49,7 @@ export async function asDataDirectory(
     return target;
   }
   const { unpackMember } = await import('./member-archive.js');
-  return unpackMember(path, form, target, options);
+  return unpackMember(path, target, options);
 }
 
 async function directoryFormOf(path: string): Promise<MemberForm | undefined> {
@@ -70,28 +61,21 @@ async function directoryFormOf(path: string): Promise<MemberForm | undefined> {
   return isOfMember ? 'renamed member' : undefined;
 }
 
-function isGzippedTar(head: Buffer): boolean {
-  try {
-    return packingOf(gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH })) === 'tar';
-  } catch (error) {
-    // The file is then read as a compressed snapshot, which reports its damage.
-    if (isError(error) && 'code' in error && String(error.code).startsWith('Z_')) return false;
-    throw error;
-  }
-}
-
 /** A zip archive without a WAL is read as a snapshot, such as those of k3s and RKE. */
-async function hasZippedWal(path: string): Promise<boolean> {
-  const { archivedFiles } = await import('../../backup/unpacking/archive.js');
-  let count = 0;
+async function isMemberArchive(path: string): Promise<boolean> {
+  const { archivedFiles, openPacked } = await import('../../backup/unpacking/archive.js');
   try {
-    for await (const { name } of archivedFiles(nodeFs, path, 'zip')) {
+    const content = await openPacked(nodeFs, path);
+    await content.close();
+    if (content.packing !== 'zip' || content.depth > 0) return content.packing === 'tar';
+    // Only the table of contents is read here. The limit on the size applies when it is unpacked.
+    const budget = new UnpackBudget(Number.POSITIVE_INFINITY);
+    for await (const { name } of archivedFiles(nodeFs, path, budget)) {
       if (/\.wal(\.broken)?$/.test(name)) return true;
-      if (++count >= MAX_SEARCHED_FILES) break;
     }
     return false;
   } catch (error) {
-    // The library has no class for damage. Reading the file as a zipped snapshot reports it.
+    // The libraries have no class for damage. Reading the file as a snapshot reports it.
     if (isError(error)) return false;
     throw error;
   }
