@@ -4,6 +4,7 @@ import { contextBackups } from '../cli/doctor/context-backups.js';
 import { connectionOptions, withDoctorConnection } from '../cli/doctor/doctor-connection.js';
 import {
   endpointsOf,
+  logsAmong,
   readDirectories,
   readStart,
   START_FLAGS,
@@ -39,16 +40,17 @@ const FLAGS = {
 export default class Doctor extends ClientCommand<typeof FLAGS> {
   static override summary = 'Diagnoses why a cluster is slow, full or down, and suggests fixes';
   static override description =
-    'Examines the servers at some endpoints, with the other members of their cluster, and the data directories of stopped members. Prints the root causes, most important first, each with its evidence and the steps to fix it.\n\nFor a member that does not start, its server log is enough: --log works on any machine. On the machine of the member, add --kubeadm, --static-pod or --settings. It then checks what etcd checks at startup, and names the setting to change.\n\nFrom the server logs it also reports past incidents: when the cluster was slow, and why.\n\nWithout arguments it examines the cluster of --endpoints. Changes nothing. The exit code is 0 if no problem was found, or only incidents that are over.';
+    'Examines the servers at some endpoints, with the other members of their cluster, and the data directories of stopped members. Prints the root causes, most important first, each with its evidence and the steps to fix it.\n\nFor a member that does not start, its server log is enough: --log works on any machine. On the machine of the member, add --kubeadm, --static-pod or --settings. It then checks what etcd checks at startup, and names the setting to change.\n\nFrom the server logs it also reports past incidents: when the cluster was slow, and why.\n\nWithout arguments it examines the cluster of --endpoints. Changes nothing. The exit code is 0 if no problem was found, or only incidents that are over, and 1 for a problem or an incomplete examination.';
   static override knownAs = [
     'diagnose|debug|troubleshoot|why|repair|fix|checkup',
     'cluster-info dump => --bundle bundle.tar.gz',
   ];
   static override formats = ['simple', 'json'] as const;
-  static override usage = 'doctor [endpoint or data dir]...';
+  static override usage = 'doctor [endpoint, data dir or logs]...';
   static override examples = [
     '<%= config.bin %> doctor',
     '# From the server log alone\nkubectl logs POD --previous | <%= config.bin %> doctor --log -',
+    '# From a support bundle, or any directory or archive with server logs\n<%= config.bin %> doctor support.zip',
     '# A member of Kubernetes that does not start\n<%= config.bin %> doctor --kubeadm',
     '# A member managed by systemd\njournalctl -u etcd -n 200 | <%= config.bin %> doctor --settings /etc/default/etcd --log -',
     '# Why it was slow last night\nkubectl logs POD | <%= config.bin %> doctor --log - --since yesterday',
@@ -62,7 +64,9 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
   protected override readonly loggerName = undefined;
 
   protected override async execute(typed: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const input = { ...typed, positionals: await this.openMembers(argumentsOf(typed)) };
+    const logArguments = await logsAmong(typed.positionals, typed.flags);
+    const others = argumentsOf(typed).filter((name) => !logArguments.includes(name));
+    const input = { ...typed, logArguments, positionals: await this.openMembers(others) };
     const { flags } = input;
     const { terminal } = this;
     const format = this.requireFormat();

@@ -1,6 +1,6 @@
 /**
- * Reads what the user hands to `doctor` on this machine: the arguments, which may be endpoints or
- * data directories, the members' settings (`--settings`), and the messages that a member has logged
+ * Reads what the user hands to `doctor` on this machine: the arguments, which may be endpoints, data
+ * directories or logs, the members' settings (`--settings`), and the messages that a member has logged
  * (`--log`).
  */
 
@@ -30,15 +30,22 @@ export const START_FLAGS = {
   log: valueFlag(
     LOCATIONS,
     '',
-    "a member's server log, which may be gzipped, a directory of logs, or - for stdin; repeat it for several",
+    "a member's server log, a directory or archive of logs, an export of a log store, or - for stdin; repeat it for several",
   ),
 };
 
 interface StartFlags {
   readonly settings: readonly string[];
   readonly log: readonly string[];
+  readonly 'max-unpacked-bytes': number;
   readonly kubeadm?: boolean;
   readonly 'static-pod'?: string;
+}
+
+interface DoctorInput extends Pick<ParsedArguments, 'given' | 'positionals'> {
+  readonly flags: StartFlags;
+  /** The arguments that are read as server logs. They are not among `positionals`. */
+  readonly logArguments: readonly string[];
 }
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379';
@@ -61,10 +68,22 @@ interface Targets {
   readonly hasOnlyLogs: boolean;
 }
 
+/** Returns the arguments that are neither endpoints nor members' files, and so may be server logs. */
+export async function logsAmong(
+  names: readonly string[],
+  flags: StartFlags,
+): Promise<readonly string[]> {
+  const { mayBeLogs } = await import('../../tools/doctor/collect/argument-kind.js');
+  const logs: string[] = [];
+  for (const name of names) if (await mayBeLogs(name, flags['max-unpacked-bytes'])) logs.push(name);
+  return logs;
+}
+
 export async function targetsOf({
   positionals,
   given,
-}: Pick<ParsedArguments, 'positionals' | 'given'>): Promise<Targets> {
+  logArguments,
+}: DoctorInput): Promise<Targets> {
   const endpoints: string[] = [];
   const paths: string[] = [];
   for (const name of positionals) {
@@ -74,7 +93,10 @@ export async function targetsOf({
   const namesCluster = CLUSTER_FLAGS.some((name) => given.has(name));
   const usesSessionEndpoints = positionals.length === 0 || namesCluster || given.has('settings');
   const hasOnlyLogs =
-    given.has('log') && positionals.length === 0 && !namesCluster && !given.has('discovery-srv');
+    (given.has('log') || logArguments.length > 0) &&
+    positionals.length === 0 &&
+    !namesCluster &&
+    !given.has('discovery-srv');
   return { endpoints, paths, usesSessionEndpoints, hasOnlyLogs };
 }
 
@@ -129,11 +151,7 @@ export async function readDirectories(
  * @throws CommandFailure
  */
 export async function readStart(
-  {
-    flags,
-    given,
-    positionals,
-  }: Pick<ParsedArguments, 'given' | 'positionals'> & { readonly flags: StartFlags },
+  { flags, given, positionals, logArguments }: DoctorInput,
   places: readonly MemberPlace[],
   terminal: Terminal,
   format: OutputFormat,
@@ -143,17 +161,24 @@ export async function readStart(
   const { SETTING_KNOWLEDGE: knowledge } = await import('../../server/config/check-settings.js');
   const { readNamedSettings } = await import('./doctor-settings.js');
   const { written, unread } = await readNamedSettings(flags, knowledge);
-  const { log } = flags;
+  const log = [...logArguments, ...flags.log];
   const hasOtherInput =
-    positionals.length > 0 ||
-    ['log', 'endpoints', 'context', 'kubeadm', 'static-pod'].some((name) => given.has(name));
+    positionals.length + log.length > 0 ||
+    ['endpoints', 'context', 'kubeadm', 'static-pod'].some((name) => given.has(name));
   const refusal = written.length === 0 ? unread[0] : undefined;
   if (refusal !== undefined && !hasOtherInput) throw refusal;
   const start = await withProgress(terminal, format, 'reading the server logs', (onProgress) =>
     examineStart(nodeFs, {
       written,
       knowledge,
-      log: { paths: log, stdin: terminal.stdin, onProgress, period },
+      log: {
+        paths: log,
+        presumed: logArguments.filter((name) => name !== '-'),
+        maxUnpackedBytes: flags['max-unpacked-bytes'],
+        stdin: terminal.stdin,
+        onProgress,
+        period,
+      },
       isKubeadm: flags.kubeadm === true,
       places,
     }),

@@ -10,24 +10,31 @@ import type { Facts } from '../../tools/doctor/facts.js';
 /** The server logs of `ui --log`. They are read once, since one of them may be a pipe. */
 export interface ShownLogs extends ExaminedLogs {
   readonly omissions: readonly string[];
+  readonly failures: readonly string[];
 }
 
 export async function readShownLogs(inputs: LogInputs): Promise<ShownLogs> {
   const omissions = new Omissions();
-  return { ...(await examineLogs(inputs, [], omissions)), omissions: omissions.all };
+  return {
+    ...(await examineLogs(inputs, [], omissions)),
+    omissions: omissions.all,
+    failures: omissions.failures,
+  };
 }
 
 /** Adds the logs to the facts of an examination or, without those, to empty ones. */
 export function withLogs(
-  { logs, slowness, omissions }: ShownLogs,
+  { logs, logIntake, slowness, omissions, failures }: ShownLogs,
   facts: Facts = noFacts(),
 ): Facts {
   return {
     ...facts,
     logs,
+    logIntake,
     // What was going on when the logs were read need not be going on when the page asks.
     slowness: slowness && { ...slowness, readAt: facts.atMillis },
     omissions: [...omissions, ...facts.omissions],
+    failures: [...failures, ...(facts.failures ?? [])],
   };
 }
 

@@ -7,7 +7,7 @@
 import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';
 import type { CertificateFault } from '../../protocol/tls/x509/verify-certificate.js';
 import type { DirectoryPlace } from '../replay/examination/directory-place.js';
-import type { LogFacts } from './log-facts.js';
+import type { LogFacts, LogIntake } from './log-facts.js';
 import type { MetricsWindow } from './metrics.js';
 import type { LatencyProbes, SlownessFacts, TimeRange } from './slowness-facts.js';
 import type { SettingsFacts } from './start-facts.js';
@@ -399,6 +399,7 @@ export interface Facts {
   readonly settings?: readonly SettingsFacts[] | undefined;
   /** What the server log of each member says. Undefined if none was given. */
   readonly logs?: readonly LogFacts[] | undefined;
+  readonly logIntake?: LogIntake | undefined;
   /**
    * The peer URLs whose certificates could be read; undefined if reading them was not attempted.
    */

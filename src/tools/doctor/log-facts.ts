@@ -20,6 +20,50 @@ export interface LogEvent {
   readonly peerId?: string | undefined;
   /** Set if the member has rejected a connection, which anybody may have opened. */
   readonly incoming?: Incoming | undefined;
+  /** For a fatal or unexplained error: what happened just before its first line. */
+  readonly preceding?: readonly Milestone[] | undefined;
+}
+
+/** A restart, an election or a change of the members. */
+export interface Milestone {
+  readonly kind: 'start' | 'election' | 'addition' | 'change';
+  readonly text: string;
+  readonly time: number | undefined;
+}
+
+export type Quotation = Pick<LogEvent, 'text' | 'count' | 'firstTime' | 'lastTime' | 'preceding'>;
+
+/** The lines of the level "error" with one message that the doctor does not know. */
+export interface UnexplainedError extends Quotation {
+  /** Whether the member has become ready or found a leader since. */
+  readonly isOutlived: boolean;
+}
+
+/** The connections that one port has rejected. */
+export interface Rejections {
+  readonly port: Incoming['port'];
+  readonly count: number;
+  readonly senders: number;
+  readonly publicSenders: number;
+  /** Whether there were too many senders to count. */
+  readonly hasMoreSenders: boolean;
+}
+
+/** A time without a leader, because the quorum needed a new member that had not connected yet. */
+export interface WaitForMember {
+  readonly id: string;
+  readonly start: number;
+  readonly end?: number | undefined;
+}
+
+/** What has become of the files that were given as server logs. */
+export interface LogIntake {
+  /** Whether some may have lines of etcd that were not read. `Facts.failures` names them. */
+  readonly hasUnread: boolean;
+  /** Whether a path that the user has named has no line of etcd. */
+  readonly hasPathWithoutEtcd: boolean;
+  /** The number of other programs' files. */
+  readonly skippedFiles: number;
 }
 
 /** Consecutive warnings and errors of any kind, also those that the doctor does not know. */
@@ -70,8 +114,13 @@ export type LoggedSettings = Readonly<Partial<Record<string, string>>>;
 export interface LogFacts {
   /** The newest file, or `-`. */
   readonly source: string;
-  /** False if no line looks like one of etcd. */
+  /** Always true. Readers of bundles expect it. */
   readonly isOfEtcd: boolean;
+  /** Set if no line is surely etcd's. Such a log can show a problem, but not that all is well. */
+  readonly isFragment?: boolean | undefined;
+  /** The period of the whole log. */
+  readonly firstTime?: number | undefined;
+  readonly lastTime?: number | undefined;
   /** The pod, container or host that is named before each line. */
   readonly origin?: string | undefined;
   readonly memberId?: string | undefined;
@@ -93,6 +142,12 @@ export interface LogFacts {
   readonly events: readonly LogEvent[];
   /** Those since the member last became ready, found a leader or connected to a peer. */
   readonly warnings?: Warnings | undefined;
+  readonly unexplained?: readonly UnexplainedError[];
+  /** The error that has ended the latest of the earlier runs. Its count is that of such runs. */
+  readonly earlierFailure?: LogEvent | undefined;
+  readonly waitForMember?: WaitForMember | undefined;
+  /** Those of all runs. */
+  readonly rejections?: readonly Rejections[];
   /** The last sign of each alarm that the log does not show to be disarmed. */
   readonly alarms: Readonly<Partial<Record<'NOSPACE' | 'CORRUPT', LogEvent>>>;
 }

@@ -28,7 +28,8 @@ const PROCESS_ERRORS = {
   'read-only-disk': /read-only file system/,
   'disk-error': /input\/output error|structure needs cleaning|stale (NFS )?file handle/,
   'too-many-files': /too many open files|file descriptor limit of etcd process is too low/,
-  'out-of-memory': /out of memory|cannot allocate memory|OOMKilled|oom-kill|OOM killer/i,
+  'out-of-memory':
+    /out of memory|cannot allocate memory|reason\W{1,20}OOMKilled|OOMKilled\W{1,3}true|\sOOMKilled\s|oom-kill|OOM killer/i,
   'directory-locked':
     /flocked by another process|file already locked|another etcd process is using|is in use by another server|failed to open database: timeout/,
   'key-mismatch':
@@ -55,6 +56,8 @@ const PROCESS_ERRORS = {
   'v2-request': /detected disallowed v2 WAL/,
   'stores-differ': /members in v2store doesn't match v3store|too many learner members in cluster$/,
   'keys-differ': /found data inconsistency with peers/,
+  // A fault of the program, which says nothing about the file.
+  'closed-transaction': /assertion failed: tx closed/,
   'damaged-wal': anyOf(
     /wal(pb)?: (crc mismatch|file not found|max entry size|snapshot (not found|mismatch)|slice bounds|conflicting metadata)/,
     /failed to (read|open|repair) WAL|(read|open) wal error|unexpected block type/,
@@ -117,10 +120,15 @@ const STATES = {
     /exceeded backend quota|database space exceeded|alarm NOSPACE raised|(alarm raised|due to an alarm).*NOSPACE/,
   corrupt:
     /alarm CORRUPT raised|(alarm raised|due to an alarm).*CORRUPT|etcdserver: corrupt cluster|same compact revision then hashes must match|Detected compaction hash mismatch/,
+  // k3s and RKE2 compare their own address with the list of members.
+  'unlisted-address': /this server is (a )?not a member of the etcd cluster\. Found/,
   'database-mismatch': /the database does not match the WAL/,
   'clock-drift': /prober found high clock drift|clock difference against peer \w+ is too high/,
   stopped: /received signal; shutting down|received (terminated|interrupt) signal/,
 } as const;
+
+/** With this, k3s and RKE2 end the state `unlisted-address`. */
+export const CONNECTED_TO_STORE = /etcd data store connection OK|Connection to etcd is ready/;
 
 export type ProcessError = keyof typeof LAUNCH_ERRORS | keyof typeof PROCESS_ERRORS | 'fatal';
 export type ConnectionError = keyof typeof CONNECTION_ERRORS;
@@ -131,6 +139,8 @@ export type LogKind = keyof typeof LOG_MESSAGES;
 
 /** All kinds, in the order of their precedence. */
 export const LOG_KINDS = Object.keys(LOG_MESSAGES) as readonly LogKind[];
+
+export const ANY_LAUNCH_ERROR: RegExp = anyOf(...Object.values(LAUNCH_ERRORS));
 
 export function kindOf(text: string): LogKind | undefined {
   return LOG_KINDS.find((kind) => LOG_MESSAGES[kind].test(text));

@@ -1,7 +1,7 @@
 /** Small questions about a member's server log that several rules ask. */
 
 import { counted, nounFor } from '../../base/counted.js';
-import type { LogEvent, LogFacts, LoggedMember, Warnings } from './log-facts.js';
+import type { LogEvent, LogFacts, LoggedMember, Quotation, Warnings } from './log-facts.js';
 import { isConnectionError, isProcessError, type ProcessError } from './log-messages.js';
 import { shareAddress, urlParts } from './urls.js';
 
@@ -13,9 +13,11 @@ const LASTING_MILLIS = 4000;
 const SHUTDOWN_MILLIS = 30_000;
 /** A healthy member logs a few warnings too. Pasted lines, however, were chosen for a reason. */
 const MIN_WARNINGS = { excerpt: 2, run: 20 };
+/** A longer log that lacks the start was rotated, and not chosen by hand. */
+const MAX_PASTED_MILLIS = 15 * 60_000;
 
 /** Whether an event was still being logged when the run or its log ended. */
-export function isCurrent({ run }: LogFacts, { lastTime }: LogEvent | Warnings): boolean {
+export function isCurrent({ run }: LogFacts, { lastTime }: Quotation | Warnings): boolean {
   return lastTime === undefined || (run.lastTime ?? 0) - lastTime <= REPEAT_MILLIS;
 }
 
@@ -32,7 +34,9 @@ export function isExcerpt({ run }: LogFacts): boolean {
 export function finalWarnings(log: LogFacts): Warnings | undefined {
   const { warnings } = log;
   if (warnings === undefined || !isCurrent(log, warnings)) return undefined;
-  return warnings.count >= MIN_WARNINGS[isExcerpt(log) ? 'excerpt' : 'run'] ? warnings : undefined;
+  const isPasted =
+    isExcerpt(log) && (log.lastTime ?? 0) - (log.firstTime ?? 0) <= MAX_PASTED_MILLIS;
+  return warnings.count >= MIN_WARNINGS[isPasted ? 'excerpt' : 'run'] ? warnings : undefined;
 }
 
 export type Failure = LogEvent & { readonly kind: ProcessError };
@@ -131,11 +135,25 @@ export function timeText(millis: number): string {
 }
 
 /** Quotes an event as evidence. @param author given if the verdict is about another member */
-export function eventText({ text, count, firstTime }: LogEvent, author?: string): string {
+export function eventText({ text, count, firstTime }: Quotation, author?: string): string {
   const when =
     firstTime === undefined ? '' : ` ${count > 1 ? 'since' : 'at'} ${timeText(firstTime)}`;
   const often = count > 1 ? ` (${counted(count, 'such line')})` : '';
   return `the log${author === undefined ? '' : ` of ${author}`} says${when}: ${text}${often}`;
+}
+
+/** Lists the restarts, elections and member changes just before an error, as evidence. */
+export function precedingTexts({ preceding = [] }: Quotation): readonly string[] {
+  const texts = preceding.map(({ text, time }) =>
+    time === undefined ? text : `${text} at ${new Date(time).toISOString().slice(11, 19)}`,
+  );
+  return texts.length === 0 ? [] : [`just before, ${texts.join(', ')}`];
+}
+
+export function unexplainedText(error: Quotation, author: string): string {
+  return [`an error is unexplained: ${eventText(error, author)}`, ...precedingTexts(error)].join(
+    '; ',
+  );
 }
 
 /** Describes a member by its start line, as evidence. */

@@ -11,7 +11,7 @@ import { CATALOGUE } from './catalogue/catalogue.js';
 import type { Severity } from './catalogue/declaration.js';
 import type { DirectoryFacts, Facts, MemberFacts } from './facts.js';
 import type { IncidentSummary } from './incident.js';
-import { finalWarnings, timeText } from './log-state.js';
+import { coverageGaps, coverageJson, coverageText } from './log-coverage.js';
 import { answering, isReplaced, nameOf } from './member-state.js';
 import { platformOf } from './platform.js';
 import { startStep } from './settings-advice.js';
@@ -39,6 +39,9 @@ export function reportText(
   colours: Colours = NO_COLOURS,
   { incidents, notes = directoryNotes(facts), breakLines = (text) => [text] }: ReportOptions = {},
 ): string {
+  const isNoEvidence = (text: string): boolean =>
+    !verdicts.some(({ evidence }) => evidence.includes(text));
+  const skipped = facts.logIntake?.skippedFiles ?? 0;
   const lines: Line[] = [
     ...verdicts.flatMap((verdict, at) => [...verdictLines(verdict, at + 1), '']),
     ...(incidents === undefined ? [] : incidentLines(incidents, verdicts.length)),
@@ -51,10 +54,13 @@ export function reportText(
         ]
       : []),
     ...(incidents?.remarks ?? []),
-    ...notes.map((text): Line => ({ text: `Note: ${text}.`, colour: 'yellow' })),
+    ...notes
+      .filter(isNoEvidence)
+      .map((text): Line => ({ text: `Note: ${text}.`, colour: 'yellow' })),
     ...facts.omissions
-      .filter((text) => !verdicts.some(({ evidence }) => evidence.includes(text)))
+      .filter(isNoEvidence)
       .map((text): Line => ({ text: `Not examined: ${text}`, colour: 'yellow' })),
+    ...(skipped > 0 ? [`Skipped ${counted(skipped, 'file')} without a server log of etcd.`] : []),
   ];
   const fitted = (text: string): readonly string[] => {
     const [head = ''] = /^(\d+\. | *- | *)/.exec(text) ?? [];
@@ -132,23 +138,9 @@ function healthyClusterLines(facts: Facts): readonly Line[] {
 /** Says what the server logs cover, if they are all that was examined. */
 function healthyLogLines({ logs = [], servers, directories }: Facts): readonly Line[] {
   if (logs.length === 0 || servers.length + directories.length > 0) return [];
-  const end = Math.max(...logs.map(({ run }) => run.lastTime ?? 0));
-  const whose =
-    logs.length > 1 ? `logs of ${logs.length} members` : `log of ${logs[0]?.name ?? '1 member'}`;
-  if (logs.some(finalWarnings)) {
-    return [
-      {
-        text: `No cause was found for the last warnings in the server ${whose}.`,
-        colour: 'yellow',
-      },
-      'The cluster may or may not be healthy. Add --endpoints, or the whole logs of all members.',
-    ];
-  }
   return [
-    {
-      text: `No problem found in the server ${whose}${end > 0 ? `, up to ${timeText(end)}` : ''}.`,
-      colour: 'green',
-    },
+    { text: `No problem found in ${coverageText(logs)}.`, colour: 'green' },
+    ...coverageGaps(logs),
     'To examine the cluster as it is now, add --endpoints.',
   ];
 }
@@ -235,7 +227,16 @@ export function reportJson(
     keyCounts ? { path, ...keyCounts } : [],
   );
   const keyCounts = graded.length === 0 ? undefined : graded;
-  return `${JSON.stringify({ healthy: verdicts.length === 0, verdicts: verdicts.map(withSeverity), incidents, omissions, notes, keyCounts })}\n`;
+  const report = {
+    healthy: verdicts.length === 0,
+    verdicts: verdicts.map(withSeverity),
+    incidents,
+    omissions,
+    notes,
+    keyCounts,
+    server_logs: coverageJson(facts),
+  };
+  return `${JSON.stringify(report)}\n`;
 }
 
 /**

@@ -33,7 +33,7 @@ describe('a healthy log', () => {
   it('is reported as such, with the time up to which it tells', () => {
     const facts = factsOf(servingRun());
     expect(reportText(facts, diagnose(facts))).toContain(
-      'No problem found in the server log of m3, up to 2026-01-01 00:00:01 UTC',
+      'No problem found in the server log of m3, from 2026-01-01 00:00:00 up to 2026-01-01 00:00:01 UTC',
     );
   });
 
@@ -122,7 +122,7 @@ describe('warnings without a known cause', () => {
     ['an excerpt', unknown.slice(0, 2)],
     ['a whole run', [servingRun(), unknown]],
   ])('keep %s from being called healthy', (_, lines) => {
-    expect(reportOf(lines)).toMatch(/^No cause was found .* the last is: failed to find remote/s);
+    expect(reportOf(lines)).toMatch(/^1. Incomplete: .* the last is: failed to find remote/s);
   });
 
   it.each([

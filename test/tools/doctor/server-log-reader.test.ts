@@ -10,7 +10,7 @@ import { tempDir } from '../../support/temp-dir.js';
 const TS = '2026-01-02T03:04:05.250Z';
 const TIME = Date.parse(TS);
 const zap = (msg: string, fields = {}, ts: string | number = TS) =>
-  JSON.stringify({ level: 'warn', ts, caller: 'wal/wal.go:1', msg, ...fields });
+  JSON.stringify({ level: 'warn', ts, caller: 'etcdserver/server.go:1', msg, ...fields });
 const LINE = zap('slow fdatasync', { took: '1.5s' });
 
 function recordsOf(text: string): LogRecord[] {
@@ -50,7 +50,7 @@ describe('a line of a server log', () => {
   });
 
   it("of systemd gets its zone from etcd's lines", () => {
-    const text = `Jan 02 11:04:05 n etcd[7]: ${LINE}\nJan 02 11:04:08 n systemd[1]: Stopped`;
+    const text = `Jan 02 11:04:05 n etcd[7]: ${LINE}\nJan 02 11:04:08 n systemd[1]: etcd.service: Failed with result 'oom-kill'.`;
     expect(recordsOf(text)[1]).toMatchObject({ time: TIME + 3000, program: 'systemd' });
   });
 
@@ -85,12 +85,12 @@ describe('several logs', () => {
       await writeFile(join(directory, name), content);
     }
     const messages = new Map<MemberLog, string[]>();
-    const { omissions } = await readServerLogs(
-      [directory, directory],
-      ({ message }, log) => messages.set(log, [...(messages.get(log) ?? []), message]),
-      { stdin: Readable.from([]) },
-    );
-    return { members: [...messages.values()], omissions };
+    const add = ({ message }: LogRecord, log: MemberLog) =>
+      messages.set(log, [...(messages.get(log) ?? []), message]);
+    const { account } = await readServerLogs([directory, directory], () => ({ add }), {
+      stdin: Readable.from([]),
+    });
+    return { members: [...messages.values()], omissions: account.unreadTexts };
   }
 
   it.each<[string, Record<string, string | Buffer>]>([
@@ -122,6 +122,6 @@ describe('several logs', () => {
   it('say that a gzip file is cut off', async () => {
     const { members, omissions } = await read({ a: gzipSync(lines('aa', 0, 20)).subarray(0, -8) });
     expect(members).toEqual([whole('aa')]);
-    expect(omissions).toEqual([expect.stringContaining('gzip: unexpected end of file')]);
+    expect(omissions).toEqual([expect.stringContaining('its end: unexpected end of file')]);
   });
 });

@@ -52,7 +52,7 @@ export const NETWORK_VERDICTS = {
   incomplete: {
     severity: 'warning',
     summary:
-      'No other verdict applies, but an answer did not arrive or the user lacks a permission',
+      'No other verdict applies, but an answer did not arrive, the user lacks a permission, a server log was not understood, or its last lines are unexplained',
     remedy: 'runs the doctor again',
   },
 } satisfies Declarations;

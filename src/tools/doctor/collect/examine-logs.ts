@@ -1,48 +1,83 @@
-/** The one pass over the server logs that the doctor is given. */
+/** Turns what the intake of server logs yields into facts. */
 
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { ToolError } from '../../../base/tool-error.js';
 import type { Facts } from '../facts.js';
 import { type ReadLogsOptions, readServerLogs } from '../server-log/read-logs.js';
 import type { LogRecord, MemberLog } from '../server-log/record.js';
 import { SlownessCollector } from '../slowness/digest/collector.js';
 import type { TimeRange } from '../slowness-facts.js';
 import { MemberHistory } from './log/member-history.js';
+import { shortened } from './log/trouble.js';
 import type { Omissions } from './omissions.js';
+import { withoutSecrets } from './settings/secrets.js';
+
+const MAX_OMISSION_CHARACTERS = 600;
 
 export interface LogInputs extends ReadLogsOptions {
-  /** Files, directories and pipes; `-` is standard input. */
+  /** Files, directories, archives and pipes; `-` is standard input. */
   readonly paths: readonly string[];
+  /** Those of the paths that are taken for logs only because they are nothing else. */
+  readonly presumed?: readonly string[];
+  /** Set if the doctor has found the paths itself, so that they need not have a log. */
+  readonly areImplied?: boolean;
   /** The period in which incidents are sought. */
   readonly period?: TimeRange | undefined;
 }
 
-export type ExaminedLogs = Pick<Facts, 'logs' | 'slowness'>;
+export type ExaminedLogs = Pick<Facts, 'logs' | 'logIntake' | 'slowness'>;
 
-/** @param secrets the secret values among the members' settings */
+/**
+ * @param secrets the secret values among the members' settings
+ * @throws ToolError
+ */
 export async function examineLogs(
   inputs: LogInputs,
   secrets: readonly string[],
   omissions: Omissions,
 ): Promise<ExaminedLogs> {
-  const { period } = inputs;
-  const slowness = new SlownessCollector(period);
-  const histories = new Map<MemberLog, MemberHistory>();
-  const add = (record: LogRecord, log: MemberLog): void => {
-    if (!histories.has(log)) histories.set(log, new MemberHistory());
-    if (slowness.add(record, log)) histories.get(log)?.addRequest(record);
-    else histories.get(log)?.add(record);
+  const { paths, period, presumed = [], areImplied = false } = inputs;
+  const { reader, account, withoutEtcd } = await readServerLogs(
+    paths,
+    () => new Digest(period),
+    inputs,
+  );
+  const wrong = presumed.find((path) => withoutEtcd.includes(path));
+  if (wrong !== undefined) {
+    const message = `${wrong}: it has no server log of etcd, and is not the data directory of a member`;
+    throw new ToolError('invalid-argument', message);
+  }
+  for (const text of account.remarks) omissions.add(text);
+  for (const path of withoutEtcd) {
+    omissions.add(`${path === '-' ? 'the log' : path}: it has no line of etcd`, !areImplied);
+  }
+  for (const text of account.unreadTexts) {
+    omissions.add(shortened(withoutSecrets(text, secrets), MAX_OMISSION_CHARACTERS), true);
+  }
+  // The state of a member is judged by the end of its log. Past incidents do not depend on that.
+  const whole = [...reader.histories].filter(([log]) => !log.isEndUnread);
+  return {
+    logs: whole.map(([log, history]) => history.facts(log, secrets)),
+    logIntake: {
+      hasUnread: account.unreadCount > 0,
+      hasPathWithoutEtcd: withoutEtcd.length > 0 && !areImplied,
+      skippedFiles: account.skippedFiles,
+    },
+    slowness: reader.slowness.finish(nodeClock.wallMillis()),
   };
-  const read = await readServerLogs(inputs.paths, add, inputs);
-  for (const text of read.omissions) omissions.add(text);
-  const all = [...histories].map(([log, history]) => history.facts(log, secrets));
-  const logs = all.filter(({ isOfEtcd }) => isOfEtcd);
-  const useless =
-    logs.length === 0
-      ? inputs.paths
-      : all
-          .map(({ source }) => source)
-          .filter((source) => logs.every((log) => log.source !== source));
-  for (const path of new Set(useless))
-    omissions.add(`${path === '-' ? 'the log' : path}: it has no line of etcd`);
-  return { logs, slowness: slowness.finish(nodeClock.wallMillis()) };
+}
+
+class Digest {
+  readonly slowness: SlownessCollector;
+  readonly histories = new Map<MemberLog, MemberHistory>();
+
+  constructor(period: TimeRange | undefined) {
+    this.slowness = new SlownessCollector(period);
+  }
+
+  add(record: LogRecord, log: MemberLog): void {
+    if (!this.histories.has(log)) this.histories.set(log, new MemberHistory());
+    if (this.slowness.add(record, log)) this.histories.get(log)?.addRequest(record);
+    else this.histories.get(log)?.add(record);
+  }
 }

@@ -55,7 +55,11 @@ export async function examineStart(fs: Fs, inputs: StartInputs): Promise<Examine
   const logged =
     paths.length === 0
       ? {}
-      : await examineLogs({ ...inputs.log, paths }, written.flatMap(secretsOf), omissions);
+      : await examineLogs(
+          { ...inputs.log, paths, areImplied: usesPodLogs },
+          written.flatMap(secretsOf),
+          omissions,
+        );
   // With several members, it is not yet known which log belongs to which settings.
   const loggedVersion =
     written.length === 1 && logged.logs?.length === 1 ? logged.logs[0]?.version : undefined;

@@ -79,6 +79,7 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     clientCertificate: clientCertificateOf(access),
     ...(settings.length > 0 && { settings }),
     logs,
+    logIntake: options.logIntake,
     slowness,
     omissions: omissions.all,
     failures: omissions.failures,

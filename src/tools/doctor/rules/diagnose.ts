@@ -21,6 +21,7 @@ import { emptiedCluster } from './emptied-cluster.js';
 import { fightingWriters } from './hot-keys.js';
 import { emptyDirectories, failedJoin } from './joining.js';
 import { differentKeys } from './keys.js';
+import { incompleteLogs } from './log/incomplete.js';
 import { loggedTrouble, withLogLine } from './logged-trouble.js';
 import { mismatchedDatabases } from './mismatched-database.js';
 import { closedMounts, readOnlyMounts } from './mounts.js';
@@ -154,14 +155,10 @@ function clusterCauses(facts: Facts): readonly DraftVerdict[] {
  * Reports an examination in which some requests failed, so that it does not pass for a clean
  * result.
  */
-const incomplete: Rule = ({ failures = [], logs, servers, directories, omissions }) => {
-  if (logs?.length === 0 && servers.length + directories.length === 0) {
-    const text =
-      "Give the doctor etcd's own server log. etcd writes it to stderr, so `docker logs` and `crictl logs` need 2>&1";
-    return [
-      { id: 'incomplete', title: 'Nothing was examined', evidence: omissions, next: [{ text }] },
-    ];
-  }
+const incomplete: Rule = (facts) => {
+  const { failures = [] } = facts;
+  const ofLogs = incompleteLogs(facts);
+  if (ofLogs.length > 0) return ofLogs;
   if (failures.length === 0) return [];
   const text =
     'Run the doctor again: with a larger --command-timeout if the link is slow, or as a user with the role root if it was refused';

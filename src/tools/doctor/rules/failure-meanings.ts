@@ -184,6 +184,11 @@ export const FAILURE_MEANINGS: Readonly<Record<ProcessError, Meaning>> = {
     'its discovery token was used before',
     'If it has run before, give it its data directory back. A new cluster needs a new token',
   ),
+  'closed-transaction': meaning(
+    'log-error',
+    'etcd has used a closed transaction, which is a bug of the program and no sign of damaged data',
+    'Keep its data. If the panic comes again, install the newest patch release of its version of etcd',
+  ),
   'damaged-wal': meaning('data-damaged', 'its WAL is damaged or incomplete', replaceMember),
   'outdated-database': meaning(
     'data-damaged',

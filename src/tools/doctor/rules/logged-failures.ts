@@ -3,7 +3,14 @@
 import { initialClusterOf } from '../advice.js';
 import type { Facts } from '../facts.js';
 import type { LogFacts } from '../log-facts.js';
-import { eventText, type Failure, failureOf, loggedUrls, startTexts } from '../log-state.js';
+import {
+  eventText,
+  type Failure,
+  failureOf,
+  loggedUrls,
+  precedingTexts,
+  startTexts,
+} from '../log-state.js';
 import { setSteps, startStep } from '../settings-advice.js';
 import { othersText } from '../subjects.js';
 import { shareAddress, urlParts } from '../urls.js';
@@ -39,6 +46,7 @@ function verdictOf(failure: Failure, author: Author, facts: Facts): DraftVerdict
     title: `${name} ${log.run.hasServed ? 'has exited' : 'cannot start'}: ${problem}${flag}`,
     evidence: [
       ...[failure, ...further].map((event) => eventText(event)),
+      ...(GENERAL_FAILURES.includes(failure.kind) ? precedingTexts(failure) : []),
       ...startTexts(log),
       ...othersText(facts, author),
     ],

@@ -17,6 +17,7 @@ import { CONNECTION_MEANINGS } from './log/connection-meanings.js';
 import { loggedExpiry, loggedRefusals } from './log/connections.js';
 import { restartLoops } from './log/restart-loop.js';
 import { loggedMistakes } from './log/start-line.js';
+import { unlistedAddresses } from './log/unlisted-address.js';
 import { loggedFailures } from './logged-failures.js';
 
 /**
@@ -25,6 +26,7 @@ import { loggedFailures } from './logged-failures.js';
  */
 const RULES: readonly SymptomRule[] = [
   loggedMistakes,
+  unlistedAddresses,
   // "Cannot fetch cluster info" only says that no member was reached. A refusal says why.
   (facts) => loggedFailures(facts).filter(({ id }) => id !== 'peer-unreachable'),
   loggedRefusals,

@@ -2,8 +2,13 @@
 
 const DATE_TIME = /^(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)([.,]\d+)? ?(Z|[+-]\d\d:?\d\d)?/;
 const SECONDS_SINCE_1970 = /^(\d{10}(\.\d+)?|\d\.\d+e\+09)$/;
+/** Log stores count milliseconds, microseconds or nanoseconds. */
+const FRACTIONS_SINCE_1970 = /^(\d{13})(\d{3}|\d{6})?$/;
 const SYSLOG_TIME = /^([A-Z][a-z]{2}) +(\d\d?) (\d\d:\d\d:\d\d)(\.\d+)?/;
 const DAY_MILLIS = 86_400_000;
+export const HALF_YEAR_MILLIS = 182 * DAY_MILLIS;
+/** Threads log slightly out of order, and some of etcd 3.4's times are whole seconds. */
+export const MAX_DISORDER_MILLIS = 2000;
 
 /** The length of `2026-01-02T03:04:`. */
 const MINUTE_LENGTH = 17;
@@ -17,12 +22,25 @@ export function parseLogTime(text: string): number | undefined {
     if (seconds >= 0 && seconds < 60) return recent.millis + seconds * 1000;
   }
   const match = DATE_TIME.exec(text);
-  if (match === null) return SECONDS_SINCE_1970.test(text) ? Number(text) * 1000 : undefined;
+  if (match === null) return parseEpochTime(text);
   const [, year, month, day, clock = '', fraction = '', zone = ''] = match;
   const millis = Date.parse(`${year}-${month}-${day}T${clock.slice(0, 5)}:00${zone}`);
   if (Number.isNaN(millis)) return undefined;
   if (zone !== '') recent = { minute: text.slice(0, MINUTE_LENGTH), zone, millis };
   return millis + Number(clock.slice(6) + fraction.replace(',', '.')) * 1000;
+}
+
+function parseEpochTime(text: string): number | undefined {
+  if (SECONDS_SINCE_1970.test(text)) return Number(text) * 1000;
+  const [, millis, fraction = '0'] = FRACTIONS_SINCE_1970.exec(text) ?? [];
+  return millis === undefined ? undefined : Number(`${millis}.${fraction}`);
+}
+
+/** Moves a time whose year is unknown into the year in which it is nearest to another. */
+export function inYearNear(time: number, reference: number): number {
+  const date = new Date(time);
+  const years = Math.round((reference - time) / (365.25 * DAY_MILLIS));
+  return date.setFullYear(date.getFullYear() + years);
 }
 
 /**

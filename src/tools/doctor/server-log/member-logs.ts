@@ -1,263 +1,156 @@
-/**
- * Decides whose log each record belongs to, and drops the records that were read before.
- *
- * The unit is a *section*: consecutive lines of one origin in one input. A new section begins where
- * the time jumps back, as in `cat *.log`. Most lines do not name their member, so the first records
- * of a section are held back until one does.
- */
+/** Decides to which member each section belongs. */
 
-import type { ParsedRecord } from './line-parser.js';
-import { detached, type LogRecord, type MemberLog, type RecordListener } from './record.js';
+import type { Account } from './account.js';
+import { isRotated, originIn, seriesOf } from './file-names.js';
+import { compareIdentities, type Identity, updateIdentity } from './identity.js';
+import { MAX_DISORDER_MILLIS } from './log-time.js';
+import type { MemberLog } from './record.js';
+import type { Section, StreamFacts } from './section.js';
 
-/** The lines of further members are left out. */
-export const MAX_MEMBER_LOGS = 64;
-/** How much of an input is held back in search of the members' ids. */
-const MAX_HELD_CHARACTERS = 2 * 1024 * 1024;
-/** Threads log slightly out of order, and some of etcd 3.4's times are whole seconds. */
-const MAX_DISORDER_MILLIS = 2000;
-/** So many beginnings of sections are remembered, to recognize them when they come again. */
-const MAX_LANDMARKS = 10_000;
+const MAX_MEMBERS = 64;
+/** A clock that is set back, or a thread that was held up, puts lines this far out of order. */
+const MAX_SETBACK_MILLIS = 60_000;
+/** Fewer lines than this that are out of order are no log of their own. */
+const MAX_STRAY_LINES = 20;
 
-const START = /^Running: ?$|etcd Version: /;
+export class Member {
+  readonly sections: Section[] = [];
+  readonly identity: Identity = {};
+  readonly streams = new Set<StreamFacts>();
+  readonly series = new Set<string>();
+  origin: string | undefined;
+  /** The section that ends last. */
+  newest: Section;
 
-interface Identity {
-  memberId?: string;
-  name?: string;
+  constructor(first: Section) {
+    this.newest = first;
+    this.add(first);
+  }
+
+  add(section: Section): void {
+    const { stream, identity, lastTime = 0 } = section;
+    this.sections.push(section);
+    this.streams.add(stream);
+    this.series.add(seriesOf(stream.source));
+    this.origin ??= stream.origin;
+    updateIdentity(this.identity, identity);
+    if (stream.hasOwnLines && lastTime >= (this.newest.lastTime ?? 0)) this.newest = section;
+  }
+
+  log({ unreadSources }: Account): MemberLog {
+    const { source } = this.newest.stream;
+    const others = new Set([...this.streams].map((stream) => stream.source));
+    others.delete(source);
+    const mayBeNewer = (unread: string): boolean =>
+      this.series.has(seriesOf(unread)) &&
+      (unread === source || !isRotated(unread) || isRotated(source));
+    return {
+      sources: [...others, source],
+      origin: this.origin ?? originIn(source),
+      name: this.identity.name,
+      memberId: this.identity.memberId,
+      firstTime: this.sections.find(({ firstTime }) => firstTime !== undefined)?.firstTime,
+      lastTime: this.newest.lastTime,
+      isFragment: ![...this.streams].some(({ isIdentified }) => isIdentified),
+      isEndUnread: unreadSources.some(mayBeNewer),
+    };
+  }
 }
 
-/** A member's log, and how far it has been read. */
-interface Progress {
-  readonly log: MemberLog;
-  readonly series: Set<string>;
-  /** How many records have come since the first one with the time `log.lastTime`, with that one. */
-  recordsAtLastTime: number;
-}
-
-interface Section {
-  readonly origin: string | undefined;
-  readonly identity: Identity;
-  /** The member of the section before this one in the same input. */
-  readonly previous: Progress | undefined;
-  held: ParsedRecord[];
-  member?: Progress | undefined;
-  last?: ParsedRecord;
-  /** While the section repeats what was read before: where that ends. */
-  repeats?: { readonly until: number; records: number; hasArrived: boolean } | undefined;
-}
-
-export class MemberLogs {
-  /** The time of the last record that was passed on. */
-  latestTime = 0;
-  hasTooManyMembers = false;
-  readonly #listener: RecordListener;
-  readonly #members: Progress[] = [];
-  /** By time and content, the first records of sections, and in whose log each was seen. */
-  readonly #landmarks = new Map<number, Map<string, Progress | undefined>>();
-  readonly #sections = new Map<string | undefined, Section>();
-  #source = '';
-  #lastOrigin: string | undefined;
-  #heldCharacters = 0;
-
-  constructor(listener: RecordListener) {
-    this.#listener = listener;
-  }
-
-  get logs(): MemberLog[] {
-    return this.#members.map(({ log }) => log);
-  }
-
-  /** Announces the first record of a file. If another file has it too, the two overlap. */
-  addLandmark(record: LogRecord): void {
-    if (record.time === undefined || this.#landmarks.size >= MAX_LANDMARKS) return;
-    const contents = this.#landmarks.get(record.time) ?? new Map();
-    const content = detached(contentOf(record));
-    if (!contents.has(content) && contents.size < MAX_MEMBER_LOGS) contents.set(content, undefined);
-    this.#landmarks.set(record.time, contents);
-  }
-
-  beginInput(source: string): void {
-    this.#source = source;
-    this.#lastOrigin = undefined;
-  }
-
-  add(record: ParsedRecord): void {
-    const section = this.#sectionOf(record);
-    if (section === undefined) return;
-    if (section.member !== undefined) {
-      this.#pass(record, section, section.member);
+export function membersOf(all: readonly Section[], account: Account): readonly Member[] {
+  const sections = all.filter(({ stream }) => !stream.isRefused);
+  supplyYears(sections);
+  // Sections without a time and those of supervisors come last, when the members are known.
+  const rank = ({ firstTime, stream }: Section): number =>
+    (stream.hasOwnLines ? firstTime : undefined) ?? Number.MAX_SAFE_INTEGER;
+  sections.sort((a, b) => rank(a) - rank(b) || (a.lastTime ?? 0) - (b.lastTime ?? 0));
+  const members: Member[] = [];
+  for (const section of sections) {
+    const { source, hasOwnLines } = section.stream;
+    const found = hasOwnLines ? authorsOf(section, members) : subjectsOf(section, members);
+    const [member] = found;
+    if (member === undefined) {
+      if (members.length < MAX_MEMBERS) members.push(new Member(section));
+      else account.addUnread(source, `the logs are of more than ${MAX_MEMBERS} members`);
+    } else if (hasOwnLines || (found.length === 1 && section.firstTime !== undefined)) {
+      member.add(section);
     } else {
-      section.held.push(record);
-      learnIdentity(section.identity, record);
-      if (section.identity.memberId !== undefined) this.#release(section);
-      this.#heldCharacters ||= 1;
+      const [first] = section.records();
+      const lack = found.length === 1 ? 'when' : 'of which member';
+      account.addUnread(`a line of ${source}`, `it does not say ${lack}: ${first?.text}`);
     }
-    // Other members' records count too, since a held record keeps its block of the file alive.
-    if (this.#heldCharacters > 0) this.#heldCharacters += record.text.length;
-    if (this.#heldCharacters > MAX_HELD_CHARACTERS) this.#releaseAll();
   }
-
-  endInput(): void {
-    this.#releaseAll();
-    this.#sections.clear();
-  }
-
-  #sectionOf(record: ParsedRecord): Section | undefined {
-    const origin = record.origin ?? this.#lastOrigin;
-    this.#lastOrigin = origin;
-    let section = this.#sections.get(origin);
-    if (section === undefined && this.#sections.size >= MAX_MEMBER_LOGS) {
-      this.hasTooManyMembers = true;
-      return undefined;
-    }
-    if (section === undefined || this.#jumpsBack(section, record)) {
-      if (section !== undefined) this.#release(section);
-      section = { origin, identity: {}, held: [], previous: section?.member };
-      this.#sections.set(origin, section);
-    }
-    if (isLandmark(record)) section.last = record;
-    return section;
-  }
-
-  #jumpsBack({ last }: Section, record: ParsedRecord): boolean {
-    const { time } = record;
-    if (time === undefined || last?.time === undefined || time >= last.time) return false;
-    if (!isLandmark(record)) return false;
-    return (
-      last.time - time > MAX_DISORDER_MILLIS ||
-      START.test(record.message) ||
-      this.#landmarks.get(time)?.has(contentOf(record)) === true
-    );
-  }
-
-  #releaseAll(): void {
-    for (const section of this.#sections.values()) this.#release(section);
-    this.#heldCharacters = 0;
-  }
-
-  /** Chooses the member of a section, and passes on the records that were held back. */
-  #release(section: Section): void {
-    const held = section.held.splice(0);
-    if (held.length === 0) return;
-    const first = held.find(isLandmark);
-    const seenIn = first && this.#landmarks.get(first.time ?? 0)?.get(contentOf(first));
-    const isRepetition = seenIn !== undefined && !isOtherMember(seenIn.log, section);
-    const member = isRepetition ? seenIn : this.#memberOf(section, first?.time);
-    if (member === undefined) return;
-    const { log } = member;
-    if (isRepetition) {
-      const records = member.recordsAtLastTime;
-      section.repeats = { until: log.lastTime ?? 0, records, hasArrived: false };
-    }
-    if (first !== undefined) this.addLandmark(first);
-    section.member = member;
-    member.series.add(seriesOf(this.#source));
-    if (section.origin !== undefined) log.origin ??= detached(section.origin);
-    for (const record of held) this.#pass(record, section, member);
-  }
-
-  #memberOf(section: Section, time: number | undefined): Progress | undefined {
-    const { identity, origin, previous } = section;
-    const series = seriesOf(this.#source);
-    // Two servers that log at the same time are two members, even if they claim the same id.
-    const earlier = this.#members.filter(
-      ({ log }) => time === undefined || time >= (log.lastTime ?? 0) - MAX_DISORDER_MILLIS,
-    );
-    const fitting = earlier.filter(({ log }) => !isOtherMember(log, section));
-    const known =
-      fitting.find(({ log }) => log.memberId !== undefined && log.memberId === identity.memberId) ??
-      fitting.find(({ log }) => log.name !== undefined && log.name === identity.name) ??
-      fitting.find(({ log }) => origin !== undefined && log.origin === origin) ??
-      fitting.find((member) => member.series.has(series));
-    if (known !== undefined) return known;
-    if (previous !== undefined && !isOtherMember(previous.log, section)) return previous;
-    if (this.#members.length >= MAX_MEMBER_LOGS) {
-      this.hasTooManyMembers = true;
-      return undefined;
-    }
-    const member: Progress = { log: { sources: [] }, series: new Set(), recordsAtLastTime: 0 };
-    this.#members.push(member);
-    return member;
-  }
-
-  #pass(record: ParsedRecord, section: Section, member: Progress): void {
-    if (isRepeated(record, section)) return;
-    const { log } = member;
-    const { time } = record;
-    if (log.sources[log.sources.length - 1] !== this.#source) log.sources.push(this.#source);
-    member.recordsAtLastTime++;
-    if (time !== undefined) {
-      this.latestTime = time;
-      if (log.firstTime === undefined || time < log.firstTime) log.firstTime = time;
-      if (log.lastTime === undefined || time > log.lastTime) {
-        log.lastTime = time;
-        member.recordsAtLastTime = 1;
-      }
-      const landmarks = this.#landmarks.get(time);
-      if (landmarks?.has(contentOf(record))) landmarks.set(contentOf(record), member);
-    }
-    if (log.memberId === undefined || MAY_IDENTIFY.test(record.message)) learnIdentity(log, record);
-    this.#listener(record, log);
-  }
+  return members;
 }
 
-/** Whether a record can be recognized in another copy of the log. */
-export function isLandmark({ time, format, isCut, program }: LogRecord): boolean {
-  return time !== undefined && !isCut && (format !== 'plain' || program !== undefined);
-}
-
-/** The beginning of a record without its time, which another copy may have in another zone. */
-function contentOf({ text, message }: LogRecord): string {
-  return text.slice(Math.max(text.indexOf(message), 0)).slice(0, 500);
-}
-
-function isRepeated({ time = 0 }: LogRecord, section: Section): boolean {
-  const { repeats } = section;
-  if (repeats === undefined) return false;
-  repeats.hasArrived ||= time >= repeats.until;
-  if (!repeats.hasArrived || (time <= repeats.until && repeats.records-- > 0)) return true;
-  section.repeats = undefined;
-  return false;
-}
-
-function isOtherMember(log: MemberLog, { identity, origin }: Section): boolean {
-  const differ = (a?: string, b?: string) => a !== undefined && b !== undefined && a !== b;
-  if (differ(log.origin, origin) || differ(log.name, identity.name)) return true;
-  // A member that is removed and added again keeps its name, and gets a new id.
-  const hasSameName =
-    log.name !== undefined && log.name !== 'default' && log.name === identity.name;
-  return !hasSameName && differ(log.memberId, identity.memberId);
-}
-
-/** The lines of a start that have the name or the id. */
-const MAY_IDENTIFY = /^(?:embed: |etcdserver: )?(?:(?:re)?starting |name = |published )/;
-/** Most lines of a large log are these. They never have the id, so searching them is wasted. */
-const OF_A_REQUEST = /^(?:apply request|trace|request stats)/;
-const ID_IN_TEXT =
-  /^(?:etcdserver: )?(?:re)?starting member (\w+) in cluster|^(?:raft.node: )?([0-9a-f]{12,16}) (?:became|elected|lost|changed|is starting) /;
-
-function learnIdentity(identity: Identity, record: LogRecord): void {
-  const { message } = record;
-  if (record.isCut || OF_A_REQUEST.test(message)) return;
-  const inText = ID_IN_TEXT.exec(message);
-  const id = record.field('local-member-id') ?? inText?.[1] ?? inText?.[2];
-  if (id !== undefined && /^[0-9a-f]{2,16}$/.test(id)) identity.memberId = detached(id);
-  const name =
-    message === 'starting an etcd server'
-      ? record.field('name')
-      : /^(?:embed: |etcdserver: )?name = (.*)/.exec(message)?.[1];
-  if (name !== undefined && /^[\w.-]{1,253}$/.test(name)) identity.name = detached(name);
-}
-
-/** Returns what the rotated files of one log have in common: the path without number or date. */
-function seriesOf(path: string): string {
-  return (
-    path
-      .replace(/\.gz$/, '')
-      // logrotate's `etcd.log.1` and `etcd.log-20260102`, the kubelet's `0.log.20260102-030405`
-      .replace(/(\.\d{1,3}|[.-]\d{8}[\d-]*)$/, '')
-      // etcd's own `etcd-2026-01-02T03-04-05.000.log`
-      .replace(/-\d{4}-\d\d-\d\dT[\d.-]+(?=\.\w+$)/, '')
-      // The kubelet has one file for each start of a container, and must-gather has two.
-      .replace(/(^|[\\/])(\d+|current|previous)\.log$/, '$1')
+function supplyYears(sections: readonly Section[]): void {
+  const dated = sections.flatMap(({ stream, lastTime }) =>
+    stream.hasYear ? (lastTime ?? []) : [],
   );
+  if (dated.length === 0) return;
+  const latest = Math.max(...dated);
+  for (const section of sections) if (!section.stream.hasYear) section.moveNear(latest);
+}
+
+/** Returns the members that may have written a section, by the strongest evidence that there is. */
+function authorsOf(section: Section, members: readonly Member[]): readonly Member[] {
+  const { identity, stream, firstTime = Number.POSITIVE_INFINITY } = section;
+  const comparison = (member: Member) => compareIdentities(member.identity, identity);
+  const overlap = ({ newest }: Member): number => (newest.lastTime ?? 0) - firstTime;
+  // Two servers that log at the same time are two members, even if they claim the same id.
+  const follows = (member: Member): boolean =>
+    overlap(member) <= (section.beginsWithStart ? 0 : MAX_DISORDER_MILLIS);
+  const isOutOfOrder = (member: Member): boolean =>
+    comparison(member) === 'same' ||
+    (!section.beginsWithStart &&
+      (overlap(member) <= MAX_SETBACK_MILLIS || section.length < MAX_STRAY_LINES));
+  const hasOtherOrigin = ({ origin }: Member): boolean =>
+    (origin ?? stream.origin) !== (stream.origin ?? origin);
+  const series = seriesOf(stream.source);
+  return firstMatches(
+    members.filter((member) => comparison(member) !== 'different'),
+    [
+      (member) => stream.origin !== undefined && member.origin === stream.origin,
+      (member) => comparison(member) === 'same' && follows(member),
+      (member) => member.streams.has(stream) && isOutOfOrder(member),
+      (member) => overlap(member) >= 0 && member.newest.hasBeginningOf(section),
+      (member) => member.series.has(series) && follows(member) && !hasOtherOrigin(member),
+    ],
+  );
+}
+
+/** Returns the members about which a supervisor's own file may speak. */
+function subjectsOf({ stream }: Section, members: readonly Member[]): readonly Member[] {
+  const host = stream.origin;
+  // kubeadm names a pod `etcd-HOST`, and k3s names a member `HOST-1a2b3c4d`.
+  const isOnHost = ({ origin, identity }: Member): boolean =>
+    host !== undefined &&
+    [origin, origin?.replace(/^etcd-/, ''), identity.name?.replace(/-[0-9a-f]{8}$/, '')].includes(
+      host,
+    );
+  const nearness = ({ newest }: Member): number =>
+    sharedDirectories(newest.stream.source, stream.source);
+  const greatest = Math.max(...members.map(nearness));
+  const mayBeOnHost = ({ origin }: Member): boolean => origin === undefined || host === undefined;
+  return firstMatches(members, [
+    isOnHost,
+    (member) => mayBeOnHost(member) && nearness(member) === greatest,
+  ]);
+}
+
+function firstMatches(
+  members: readonly Member[],
+  tests: readonly ((member: Member) => boolean)[],
+): readonly Member[] {
+  for (const test of tests) {
+    const matches = members.filter(test);
+    if (matches.length > 0) return matches;
+  }
+  return [];
+}
+
+function sharedDirectories(path: string, other: string): number {
+  const [steps = [], otherSteps = []] = [path, other].map((each) => each.split(/[\\/]/));
+  const different = steps.findIndex((step, at) => step !== otherSteps[at]);
+  return different < 0 ? steps.length : different;
 }

@@ -1,197 +1,256 @@
 /**
- * Reads whole server logs (not WALs) in one pass and in bounded memory: files, directories, rotated
- * and gzipped files, and pipes, even those that never end.
+ * The intake of server logs (not WALs). It ends with each member's records in the order of time, and
+ * an account of what was not read. `../DESIGN.md` describes its steps.
  */
 
 import type { Readable } from 'node:stream';
-import { errorMessage, isError } from '../../../base/errors.js';
+import { Spool } from '../../../base/platform/files/spool.js';
 import {
   filesAt,
   openStream,
   type StreamedFile,
 } from '../../../base/platform/files/streamed-files.js';
-import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { LineParser, type ParsedRecord } from './line-parser.js';
-import { LineSplitter, unpacked } from './lines.js';
-import { isLandmark, MAX_MEMBER_LOGS, MemberLogs } from './member-logs.js';
+import type { Chunks } from '../../backup/unpacking/layers.js';
+import { MAX_ARCHIVED_FILES, UnpackBudget, UnpackRefusal } from '../../backup/unpacking/refusal.js';
+import { Account } from './account.js';
+import { parseFile, textOf } from './file-formats.js';
+import { FileStreams } from './file-streams.js';
+import { LineParser } from './line-parser.js';
+import { LineSplitter } from './lines.js';
+import { type LogFile, walk } from './log-files.js';
+import { membersOf } from './member-logs.js';
+import { merged } from './merge.js';
+import { untilCaughtUp } from './pipe.js';
 import type { MemberLog, RecordListener } from './record.js';
+import type { Section, SectionStore } from './section.js';
 
-const MAX_FILES = 2000;
-/** How much of a file is searched for its first time. */
-const PREVIEW_BYTES = 256 * 1024;
-/** A pipe, such as that of `journalctl -f`, is read for at least this long unless it ends. */
-const MIN_PIPE_MILLIS = 10_000;
-/** From then on it is read while it still delivers the past, which is checked at this interval. */
-const PIPE_CHECK_MILLIS = 3000;
-const MAX_PIPE_MILLIS = 300_000;
-/** The files of a data directory. They hold clients' values, which may look like lines of a log. */
-const DATA_FILE = /(^|[\\/.])(db|wal|snap|mdb|tmp)$/;
+/** More of etcd's lines than this wait in a temporary file until they can be ordered. */
+const MAX_MEMORY_BYTES = 48 * 1024 * 1024;
+const QUOTED_CHARACTERS = 40;
 
 export interface ReadLogsOptions {
   /** What the path `-` stands for. */
   readonly stdin: Readable;
+  /** The limit for what is unpacked from one file. */
+  readonly maxUnpackedBytes?: number | undefined;
+  /** Default: {@link MAX_MEMORY_BYTES}. */
+  readonly maxMemoryBytes?: number;
   /** Gets the bytes of the files that have been read, and of all files. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
 }
 
-export interface ReadLogs {
-  readonly logs: readonly MemberLog[];
-  /** What was not read, and why. */
-  readonly omissions: readonly string[];
+interface Outcome {
+  readonly account: Account;
+  /** The paths that were read whole, and have no line of etcd. */
+  readonly withoutEtcd: readonly string[];
 }
+
+/** A file, and the paths by which the user has named it or a directory above it. */
+type Input = StreamedFile & { readonly namedBy: string[] };
 
 /**
- * Passes each record of some logs to a listener, once.
- * @throws ToolError if there are too many files, and the system's error if one cannot be read
+ * Passes each of etcd's records in some logs to a reader, once.
+ * @param newReader may be called twice; the reader that is returned counts
+ * @throws ToolError if a limit is exceeded, and the system's error if a path cannot be read
  */
-export async function readServerLogs(
+export async function readServerLogs<Reader extends { readonly add: RecordListener }>(
   paths: readonly string[],
-  listener: RecordListener,
-  { stdin, onProgress }: ReadLogsOptions,
-): Promise<ReadLogs> {
-  const members = new MemberLogs(listener);
-  const omissions: string[] = [];
-  const files = await oldestFirst(await findFiles(paths, omissions), members);
-  const total = files.reduce((sum, { size = 0 }) => sum + size, 0);
-  let done = 0;
-  async function* withProgress(stream: Readable): AsyncGenerator<Buffer> {
-    for await (const chunk of stream) {
-      done += chunk.length;
-      onProgress?.(Math.min(done, total), total);
-      yield chunk;
-    }
+  newReader: () => Reader,
+  options: ReadLogsOptions,
+): Promise<Outcome & { readonly reader: Reader }> {
+  const { maxMemoryBytes = MAX_MEMORY_BYTES } = options;
+  const inputs = await findInputs(paths);
+  if (inputs.length === 1 && (inputs[0]?.size ?? 0) > maxMemoryBytes) {
+    const reader = newReader();
+    const account = await readIfOrdered(inputs, (record, log) => reader.add(record, log), options);
+    if (account !== undefined) return { reader, account, withoutEtcd: pathsWithout(paths, inputs) };
   }
-  for (const file of files) {
-    const stream = file.path === '-' ? stdin : openStream(file);
-    const chunks =
-      file.size === undefined ? untilCaughtUp(stream, members, omissions) : withProgress(stream);
-    members.beginInput(file.path);
-    const damage = await parse(chunks, (record) => members.add(record)).finally(() =>
-      stream.destroy(),
-    );
-    members.endInput();
-    if (damage !== undefined) omissions.push(`the rest of ${file.path}: ${damage}`);
+  const store = newStore(options);
+  try {
+    const relevant = await readInputs(inputs, store, options);
+    const reader = newReader();
+    replay(store, (record, log) => reader.add(record, log));
+    return { reader, account: store.account, withoutEtcd: pathsWithout(paths, relevant) };
+  } finally {
+    store.spool.close();
   }
-  if (members.hasTooManyMembers) omissions.push(`the logs of more than ${MAX_MEMBER_LOGS} members`);
-  return { logs: members.logs, omissions };
 }
 
-/** Does the same as {@link readServerLogs} for a log that is in memory. */
-export function readLogText(text: string, listener: RecordListener, source = '-'): MemberLog[] {
-  const members = new MemberLogs(listener);
-  const parser = new LineParser((record) => members.add(record));
+/** Does the same as {@link readServerLogs} for the lines of one file that are in memory. */
+export function readLogText(text: string, listener: RecordListener, source = '-'): void {
+  const store = newStore({ maxMemoryBytes: Number.POSITIVE_INFINITY });
+  const streams = new FileStreams(source, true, store);
+  const parser = new LineParser(streams);
   const splitter = new LineSplitter((line) => parser.add(line));
-  members.beginInput(source);
   splitter.add(Buffer.from(text));
   splitter.end();
   parser.end();
-  members.endInput();
-  return members.logs;
+  streams.endPart();
+  replay(store, listener);
 }
 
-async function findFiles(paths: readonly string[], omissions: string[]): Promise<StreamedFile[]> {
-  const files = new Map<string, StreamedFile>();
+/**
+ * Most large files are one member's log in order, which needs no temporary copy. This passes the
+ * records on while it reads them, and returns undefined as soon as the file proves to be otherwise.
+ */
+async function readIfOrdered(
+  inputs: readonly Input[],
+  listener: RecordListener,
+  options: ReadLogsOptions,
+): Promise<Account | undefined> {
+  const log: MemberLog = { sources: [] };
+  let first: Section | undefined;
+  const store = newStore(options, (record, section) => {
+    first ??= section;
+    const isElsewhere =
+      section.stream !== first.stream || (section !== first && !section.beginsWithStart);
+    if (isElsewhere || store.sections.length > 1) throw new NeedsOrdering();
+    listener(record, log);
+  });
+  try {
+    await readInputs(inputs, store, options);
+    const [member] = store.sections.length === 1 ? membersOf(store.sections, store.account) : [];
+    if (member === undefined) return undefined;
+    Object.assign(log, member.log(store.account));
+    return store.account;
+  } catch (error) {
+    if (error instanceof NeedsOrdering) return undefined;
+    throw error;
+  } finally {
+    store.spool.close();
+  }
+}
+
+class NeedsOrdering extends ToolError {
+  constructor() {
+    super('invalid-input', "the file is not one member's log in the order of time");
+  }
+}
+
+function newStore(
+  { maxMemoryBytes = MAX_MEMORY_BYTES }: Partial<ReadLogsOptions>,
+  passOn?: SectionStore['passOn'],
+): SectionStore {
+  return {
+    spool: new Spool(maxMemoryBytes),
+    account: new Account(),
+    sections: [],
+    passOn,
+    latestTime: 0,
+  };
+}
+
+function replay({ sections, account }: SectionStore, listener: RecordListener): void {
+  for (const member of membersOf(sections, account)) {
+    const log = member.log(account);
+    for (const record of merged(member.sections, account)) listener(record, log);
+  }
+}
+
+function pathsWithout(paths: readonly string[], inputs: readonly Input[]): readonly string[] {
+  const covered = new Set(inputs.flatMap(({ namedBy }) => namedBy));
+  return paths.filter((path) => !covered.has(path));
+}
+
+async function findInputs(paths: readonly string[]): Promise<readonly Input[]> {
+  const stdin: StreamedFile = { path: '-', identity: '-', size: undefined, isPipe: true };
+  const inputs = new Map<string, Input>();
   for (const path of paths) {
-    if (path === '-' || path === '/dev/stdin') {
-      files.set('-', { path: '-', identity: '-', size: undefined, isPipe: true });
-      continue;
-    }
-    let isEmpty = true;
-    for await (const file of filesAt(path)) {
-      if (file.path !== path && DATA_FILE.test(file.path)) continue;
-      isEmpty = false;
-      if (!files.has(file.identity)) files.set(file.identity, file);
-      if (files.size > MAX_FILES) {
-        throw new ToolError('invalid-input', `${path}: more than ${MAX_FILES} files of logs`, {
+    for await (const file of path === '-' || path === '/dev/stdin' ? [stdin] : filesAt(path)) {
+      const input = inputs.get(file.identity) ?? { ...file, namedBy: [] };
+      input.namedBy.push(path);
+      if (inputs.set(file.identity, input).size > MAX_ARCHIVED_FILES) {
+        throw new ToolError('invalid-input', `${path} has more than ${MAX_ARCHIVED_FILES} files`, {
           hint: "name the directories or files that have etcd's logs",
         });
       }
     }
-    if (isEmpty) omissions.push(`${path}: the directory has no server log`);
   }
-  return [...files.values()];
+  return [...inputs.values()];
 }
 
-/** Orders files by their first time, since each tool numbers rotated files in its own way. */
-async function oldestFirst(files: StreamedFile[], members: MemberLogs): Promise<StreamedFile[]> {
-  if (files.length < 2) return files;
-  const times = new Map<StreamedFile, number>();
-  for (const file of files.filter(({ size }) => size !== undefined)) {
-    const noteFirst = (record: ParsedRecord): void => {
-      if (times.has(file) || !isLandmark(record)) return;
-      times.set(file, record.time ?? 0);
-      members.addLandmark(record);
+/** Returns the inputs that have lines of etcd, or may have some that were not read. */
+async function readInputs(
+  inputs: readonly Input[],
+  store: SectionStore,
+  options: ReadLogsOptions,
+): Promise<readonly Input[]> {
+  const { account, sections } = store;
+  const total = inputs.reduce((sum, { size = 0 }) => sum + size, 0);
+  let done = 0;
+  const onBytes = (count: number): void => {
+    done += count;
+    options.onProgress?.(Math.min(done, total), total);
+  };
+  const relevant: Input[] = [];
+  for (const input of inputs) {
+    const { path, size, namedBy } = input;
+    const file: LogFile = {
+      name: path,
+      path: size === undefined ? undefined : path,
+      isNamed: path === '-' || namedBy.includes(path),
+      chunks: size === undefined ? pipedChunks(input, store, options) : fileChunks(input, onBytes),
     };
-    const stream = openStream(file);
-    await parse(stream, noteFirst, PREVIEW_BYTES).finally(() => stream.destroy());
+    const before = sections.length + account.unreadCount;
+    const budget = new UnpackBudget(options.maxUnpackedBytes);
+    try {
+      await walk(file, { account, budget, read: (each, start) => readFile(each, start, store) });
+    } catch (error) {
+      throw error instanceof UnpackRefusal ? error.about(path) : error;
+    }
+    if (sections.length + account.unreadCount > before) relevant.push(input);
   }
-  const timeOf = (file: StreamedFile): number => times.get(file) ?? Number.MAX_SAFE_INTEGER;
-  return files.sort((a, b) => timeOf(a) - timeOf(b));
+  return relevant;
 }
 
-/** @returns what is wrong with a gzip file that could be read only in part */
-async function parse(
-  chunks: AsyncIterable<Buffer>,
-  emit: (record: ParsedRecord) => void,
-  maxBytes = Number.POSITIVE_INFINITY,
-): Promise<string | undefined> {
-  const parser = new LineParser(emit);
-  const splitter = new LineSplitter((line) => parser.add(line));
-  let damage: string | undefined;
-  let bytes = 0;
+async function readFile(
+  { name, isNamed, chunks }: LogFile,
+  start: Buffer,
+  store: SectionStore,
+): Promise<void> {
+  const streams = new FileStreams(name, isNamed, store);
   try {
-    for await (const chunk of unpacked(chunks)) {
-      splitter.add(chunk);
-      bytes += chunk.length;
-      if (bytes >= maxBytes) break;
-    }
-  } catch (error) {
-    const isOfZlib = isError(error) && 'code' in error && String(error.code).startsWith('Z_');
-    if (!isOfZlib) throw error;
-    damage = `gzip: ${errorMessage(error)}`;
+    await parseFile(start, chunks, new LineParser(streams));
+  } finally {
+    streams.endPart();
   }
-  splitter.end();
-  parser.end();
-  return damage;
+  if (streams.hasUnknownFormat && streams.hasEtcd) {
+    store.account.addUnread(
+      `a part of ${name === '-' ? 'the log' : name}`,
+      'it has lines of etcd in an unknown format',
+    );
+  } else if (streams.hasUnknownFormat) {
+    const beginning = textOf(start).slice(0, QUOTED_CHARACTERS).replace(/\s+/g, ' ');
+    const reason = /^[[{]/.test(beginning)
+      ? 'unknown format, or too large for one JSON document'
+      : 'unknown format';
+    store.account.addUnread(name, `${reason}; it begins: ${beginning}`);
+  } else if (!streams.hasEtcd && !isNamed && start.length > 0) {
+    store.account.skippedFiles++;
+  }
 }
 
-/**
- * Yields the bytes of a pipe until it ends, or has caught up with the present. While a pipe
- * delivers the past, the times in it advance much faster than the clock.
- */
-async function* untilCaughtUp(
-  stream: Readable,
-  members: MemberLogs,
-  omissions: string[],
-): AsyncGenerator<Buffer> {
-  const started = nodeClock.monotonicMillis();
-  const elapsed = (): number => nodeClock.monotonicMillis() - started;
-  const iterator: AsyncIterator<Buffer | string> = stream[Symbol.asyncIterator]();
-  let nextCheck = MIN_PIPE_MILLIS - PIPE_CHECK_MILLIS;
-  let timeAtCheck = Number.NEGATIVE_INFINITY;
-  let pending = iterator.next();
-  for (;;) {
-    const result = await within(pending, nextCheck - elapsed());
-    if (result?.done) return;
-    if (result !== undefined) {
-      yield typeof result.value === 'string' ? Buffer.from(result.value) : result.value;
-    }
-    if (elapsed() >= nextCheck) {
-      const isCatchingUp = Math.abs(members.latestTime - timeAtCheck) > 3 * PIPE_CHECK_MILLIS;
-      if (!isCatchingUp || elapsed() > MAX_PIPE_MILLIS) break;
-      timeAtCheck = members.latestTime;
-      nextCheck = elapsed() + PIPE_CHECK_MILLIS;
-    }
-    if (result !== undefined) pending = iterator.next();
+async function* fileChunks(file: StreamedFile, onBytes: (count: number) => void): Chunks {
+  for await (const chunk of openStream(file)) {
+    onBytes(chunk.length);
+    yield chunk;
   }
-  omissions.push(`the rest of the log: no end after ${Math.round(elapsed() / 1000)} s`);
 }
 
-/** Resolves with undefined if the promise takes longer than `millis`. */
-function within<T>(promise: Promise<T>, millis: number): Promise<T | undefined> {
-  return new Promise((resolve, reject) => {
-    const timer = nodeClock.setTimer(Math.max(millis, 1), () => resolve(undefined));
-    promise.finally(() => timer.cancel()).then(resolve, reject);
-  });
+async function* pipedChunks(
+  file: StreamedFile,
+  store: SectionStore,
+  { stdin }: ReadLogsOptions,
+): Chunks {
+  const stream = file.path === '-' ? stdin : openStream(file);
+  const onLeft = (reason: string, isCatchingUp: boolean): void => {
+    if (isCatchingUp) store.account.addUnread(file.path, reason);
+    else store.account.remarks.push(`the rest of the log: ${reason}`);
+  };
+  try {
+    yield* untilCaughtUp(stream, () => store.latestTime, onLeft);
+  } finally {
+    stream.destroy();
+  }
 }

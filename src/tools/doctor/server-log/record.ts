@@ -37,15 +37,19 @@ export interface MemberLog {
   /** The files, oldest first; `-` is standard input. */
   readonly sources: string[];
   /** The pod, container or host that is named before each line. */
-  origin?: string;
-  name?: string;
+  origin?: string | undefined;
+  name?: string | undefined;
   /** In hexadecimal. The latest one, if the member was replaced. */
-  memberId?: string;
-  firstTime?: number;
-  lastTime?: number;
+  memberId?: string | undefined;
+  firstTime?: number | undefined;
+  lastTime?: number | undefined;
+  /** Set if no line is surely etcd's. Such a log can show a problem, but not that all is well. */
+  isFragment?: boolean;
+  /** Set if a file that may have the member's newest lines could not be read. */
+  isEndUnread?: boolean;
 }
 
-/** Gets the records of each member in the order of their writing. Members may alternate. */
+/** Gets the records of each member once, in the order of time. */
 export type RecordListener = (record: LogRecord, log: MemberLog) => void;
 
 /**

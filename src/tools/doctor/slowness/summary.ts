@@ -22,7 +22,7 @@ export function shownIncidents(facts: Facts, verdicts: readonly Verdict[]): read
     const hasVerdict = causes.some(({ id }) => verdicts.some((each) => each.id === id));
     if (state === 'ongoing') return hasVerdict;
     if (state === 'unknown' && hasVerdict) return false;
-    if (verdicts.length === 0) return true;
+    if (verdicts.every(({ id }) => id === 'incomplete')) return true;
     return isTimed && (state === 'over' || causes[0].confidence !== 'unknown');
   });
 }

@@ -1,13 +1,15 @@
 /** Divides the server log of one member into runs, and turns them into facts. */
 
 import type { AlarmKind } from '../../facts.js';
-import type { LogEvent, LogFacts, LogRun } from '../../log-facts.js';
+import type { LogEvent, LogFacts, LogRun, Quotation } from '../../log-facts.js';
 import { isLaunchError } from '../../log-messages.js';
 import { detached, type LogRecord, type MemberLog } from '../../server-log/record.js';
 import { withoutSecrets } from '../settings/secrets.js';
+import { Milestones } from './milestones.js';
+import { RejectionCounter } from './rejections.js';
 import { READY, Run } from './run.js';
 import { SETTINGS_LINE } from './start-lines.js';
-import { shortened, type Trouble, troubleIn } from './trouble.js';
+import { incomingOf, shortened, type Trouble, troubleIn } from './trouble.js';
 
 const MAX_RUNS = 50;
 const MAX_SHOWN_CHARACTERS = 300;
@@ -26,29 +28,31 @@ const DISARMED = /^(?:etcdserver: )?alarm disarmed/;
 
 export class MemberHistory {
   readonly #earlier: Run[] = [];
-  #run = new Run(undefined);
+  readonly #milestones = new Milestones();
+  readonly #rejections = new RejectionCounter();
+  #run = new Run(undefined, this.#milestones);
   /** The index of the next of {@link START_LINES} that the present run may still log. */
   #startPhase = PAST_START;
   /** The last of the earlier runs that has served. It outlives a long crash loop. */
   #served: Run | undefined;
-  #isOfEtcd = false;
   /** Alarms are stored, so they last beyond a run. */
   readonly #alarms = new Map<AlarmKind, LogEvent>();
 
   add(record: LogRecord): void {
     const trouble = troubleIn(record);
-    this.#isOfEtcd ||= record.format !== 'plain' || trouble !== undefined;
     const phase = START_LINES.findIndex((pattern) => pattern.test(record.message));
     if (this.#beginsRun(record, phase, trouble)) this.#beginRun(record.time);
     if (phase >= 0) this.#startPhase = phase + 1;
     this.#run.add(record, trouble);
     if (this.#run.hasServed) this.#startPhase = PAST_START;
     this.#followAlarms(record, trouble);
+    this.#milestones.add(record, this.#run.hasServed);
+    const incoming = incomingOf(record);
+    if (incoming !== undefined) this.#rejections.add(incoming);
   }
 
   /** Takes a line about a single request, which only shows that the member still runs. */
   addRequest({ time }: LogRecord): void {
-    this.#isOfEtcd = true;
     if (this.#run.end === undefined) this.#run.lastTime = time ?? this.#run.lastTime;
   }
 
@@ -62,12 +66,19 @@ export class MemberHistory {
     const settings = Object.assign({}, ...known.map((each) => each.settings));
     const shownText = (text: string): string =>
       shortened(withoutSecrets(text, secrets), MAX_SHOWN_CHARACTERS);
-    const shown = (event: LogEvent): LogEvent => ({ ...event, text: shownText(event.text) });
+    const shown = <Event extends Quotation>(event: Event): Event => ({
+      ...event,
+      text: shownText(event.text),
+    });
     const { warnings } = run;
+    const earlierFailure = latestFailure(this.#earlier.filter((each) => each !== run));
     const former = this.#served === run ? undefined : this.#served;
     return {
       source: log.sources.at(-1) ?? '-',
-      isOfEtcd: this.#isOfEtcd,
+      isOfEtcd: true,
+      isFragment: log.isFragment,
+      firstTime: log.firstTime,
+      lastTime: log.lastTime,
       origin: log.origin,
       memberId: latest('memberId') ?? log.memberId,
       clusterId: latest('clusterId'),
@@ -80,11 +91,20 @@ export class MemberHistory {
       run: summaryOf(run),
       runs: [...this.#earlier, this.#run].map(summaryOf),
       former: former && { clusterId: former.clusterId, directory: former.settings['data-dir'] },
-      events: run.events.map(shown),
+      // The rule for an unlisted address needs the whole list of members.
+      events: run.events.map((event) =>
+        event.kind === 'unlisted-address'
+          ? { ...event, text: withoutSecrets(event.text, secrets) }
+          : shown(event),
+      ),
       warnings: warnings && {
         ...warnings,
         lastMessage: warnings.lastMessage && shownText(warnings.lastMessage),
       },
+      unexplained: [...run.unexplained.values()].map(shown),
+      earlierFailure: earlierFailure && shown(earlierFailure),
+      waitForMember: latest('waitForMember'),
+      rejections: this.#rejections.all,
       alarms: Object.fromEntries([...this.#alarms].map(([kind, event]) => [kind, shown(event)])),
     };
   }
@@ -114,7 +134,7 @@ export class MemberHistory {
     const isEmpty = run.startTime === undefined && !run.hasServed && run.events.length === 0;
     if (!isEmpty) this.#earlier.push(run);
     if (this.#earlier.length >= MAX_RUNS) this.#earlier.shift();
-    this.#run = new Run(time);
+    this.#run = new Run(time, this.#milestones);
     this.#startPhase = 0;
   }
 
@@ -143,6 +163,15 @@ export class MemberHistory {
       this.#alarms.delete('NOSPACE');
     }
   }
+}
+
+function latestFailure(runs: readonly Run[]): LogEvent | undefined {
+  const failures = runs.flatMap(({ events }) => {
+    const fatal = events.filter(({ isFatal }) => isFatal);
+    return fatal.find(({ kind }) => kind !== 'fatal') ?? fatal.slice(0, 1);
+  });
+  const latest = failures.at(-1);
+  return latest && { ...latest, count: failures.filter(({ kind }) => kind === latest.kind).length };
 }
 
 function summaryOf({ startTime, lastTime, end, hasServed }: LogRun): LogRun {

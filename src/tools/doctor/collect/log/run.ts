@@ -1,14 +1,31 @@
 /** Follows the lines of one process: what it is, whom it knows, and which trouble is not over. */
 
-import type { LogEvent, LoggedMember, LoggedSettings, LogRun, Warnings } from '../../log-facts.js';
-import { isProcessError } from '../../log-messages.js';
+import type {
+  LogEvent,
+  LoggedMember,
+  LoggedSettings,
+  LogRun,
+  UnexplainedError,
+  WaitForMember,
+  Warnings,
+} from '../../log-facts.js';
+import { CONNECTED_TO_STORE, isProcessError } from '../../log-messages.js';
 import { detached, type LogRecord } from '../../server-log/record.js';
+import type { Milestones } from './milestones.js';
 import { SETTINGS_LINE, settingsIn } from './start-lines.js';
-import { isOwnWarning, peerIdIn, type Trouble } from './trouble.js';
+import {
+  isAboutConnection,
+  isOwnWarning,
+  messageWithDetails,
+  peerIdIn,
+  type Trouble,
+} from './trouble.js';
 
 /** When a run has more events, the oldest rejected connection is dropped, or else the oldest event. */
 const MAX_EVENTS = 100;
 const MAX_MEMBERS = 64;
+/** Of more unknown messages, the first ones and the latest are kept. */
+const MAX_UNEXPLAINED = 3;
 /** After a pause of this length, the same message begins a new event. etcd's prober repeats sooner. */
 const MAX_PAUSE_MILLIS = 120_000;
 
@@ -31,11 +48,15 @@ export class Run implements LogRun {
   settings: LoggedSettings = {};
   warnings: Warnings | undefined;
   readonly members = new Map<string, LoggedMember>();
+  readonly unexplained = new Map<string, UnexplainedError>();
+  waitForMember: WaitForMember | undefined;
+  readonly #milestones: Milestones;
   readonly #events = new Map<string, LogEvent>();
   /** A panic that only its stack can explain. */
   #unknownPanic: Trouble | undefined;
 
-  constructor(startTime: number | undefined) {
+  constructor(startTime: number | undefined, milestones: Milestones) {
+    this.#milestones = milestones;
     this.startTime = startTime;
     this.lastTime = startTime;
   }
@@ -54,10 +75,18 @@ export class Run implements LogRun {
     }
     if (record.format !== 'plain' || trouble !== undefined)
       this.lastTime = record.time ?? this.lastTime;
-    if (isOwnWarning(record)) this.#addWarning(record);
+    if (isOwnWarning(record)) {
+      this.#addWarning(record);
+      // The rules know the errors of a process only as the reason for its end.
+      const isKnown = trouble !== undefined && (trouble.isFatal || !isProcessError(trouble.kind));
+      if (record.level === 'error' && !isKnown && !isAboutConnection(record))
+        this.#addUnexplained(record);
+    }
     if (trouble !== undefined) this.#addTrouble(trouble, record);
     else if (record.format !== 'plain' && ANY_PROGRESS.test(record.message))
       this.#addProgress(record);
+    else if (CONNECTED_TO_STORE.test(record.message))
+      this.resolve(({ kind }) => kind === 'unlisted-address');
   }
 
   /** Drops the trouble that a line has shown to be over. */
@@ -90,9 +119,41 @@ export class Run implements LogRun {
     };
   }
 
+  #addUnexplained(record: LogRecord): void {
+    const { time } = record;
+    // The messages of etcd 3.4 contain numbers and ids.
+    const key = detached(record.message.replace(/[\da-f]+/g, ''));
+    if (!this.unexplained.has(key) && this.unexplained.size >= MAX_UNEXPLAINED) {
+      this.unexplained.delete([...this.unexplained.keys()].at(-1) ?? '');
+    }
+    const first = this.unexplained.get(key) ?? {
+      text: detached(messageWithDetails(record)),
+      count: 0,
+      firstTime: time,
+      preceding: this.#milestones.before(time),
+    };
+    this.unexplained.set(key, {
+      ...first,
+      count: first.count + 1,
+      lastTime: time,
+      isOutlived: false,
+    });
+  }
+
+  /** Once a second voter is added, there is no quorum until it runs. */
+  #noteWaitForMember(time: number | undefined): void {
+    const voters = [...this.members.values()].filter(({ isLearner }) => !isLearner);
+    const awaited = voters.find(({ isAwaited }) => isAwaited);
+    const isSecond = voters.length === 2 && this.members.has(this.memberId ?? '');
+    if (awaited && isSecond && time !== undefined)
+      this.waitForMember ??= { id: awaited.id, start: time };
+  }
+
   #addTrouble(trouble: Trouble, record: LogRecord): void {
     const { kind, text, isFatal, peerId } = trouble;
-    this.#count(trouble, record.time);
+    const preceding = isFatal ? this.#milestones.before(record.time) : undefined;
+    this.#count(preceding ? { ...trouble, preceding } : trouble, record.time);
+    if (kind === 'no-leader') this.#noteWaitForMember(record.time);
     if (kind === 'stopped') this.end = 'signal';
     if (isFatal) this.end = 'error';
     if (kind === 'fatal') this.#unknownPanic = structuredClone(trouble);
@@ -178,13 +239,20 @@ function readClusterVersion(run: Run, record: LogRecord): void {
   run.clusterVersion = valid(version, /^3\.[1-9]\d*$/);
 }
 
-function readLeader(run: Run): void {
+function outliveWarnings(run: Run): void {
   run.warnings = undefined;
+  for (const [key, error] of run.unexplained)
+    run.unexplained.set(key, { ...error, isOutlived: true });
+}
+
+function readLeader(run: Run, { time }: LogRecord): void {
+  outliveWarnings(run);
+  if (run.waitForMember) run.waitForMember = { end: time, ...run.waitForMember };
   run.resolve(({ kind }) => kind === 'no-leader' || kind === 'unpublished');
 }
 
 function readReady(run: Run): void {
-  run.warnings = undefined;
+  outliveWarnings(run);
   run.hasServed = true;
   run.resolve(({ kind }) => kind === 'no-leader' || kind === 'unpublished' || isProcessError(kind));
 }

@@ -20,12 +20,15 @@ const MAX_CACHED_TEXTS = 1000;
 const QUOTING =
   /environment variable (?!is shadowed)|took too long|\btrace\[|request stats|failed to apply request "/;
 /** The only lines of the level "info" that can tell of trouble. */
-const NOTABLE_INFO = /rejected connection|signal|new election|lost leader|flocked|data-dir used/;
-/** Lines of gRPC's client, and of Kubernetes, which shares the log of k3s. */
-const OF_A_CLIENT = /^[IWEF]\d{4} \d|grpc: |retrying of unary invoker/;
+const NOTABLE_INFO =
+  /rejected connection|signal|new election|lost leader|flocked|data-dir used|not a member/;
+/** Lines of the gRPC client within the server. */
+const OF_A_CLIENT = /grpc: |retrying of unary invoker/;
 /** A client has hung up on a watch or a keep-alive. */
 const ENDED_STREAM = /(from|to) gRPC stream/;
-const SERVER_PROGRAM = /etcd|k3s|rke2|docker|podman|^(ba)?sh$|^node$/i;
+/** Healthy members warn of these at each start, and during a rolling upgrade. */
+const ROUTINE =
+  /Running http and grpc|simple token is not|check file permission|isn't recommended|[dD]eprecated|is not up-to-date|has a higher version|higher-versioned member|found invalid file|'data-dir' was empty|update storage version|Failed to detect storage schema/;
 /** The messages with which a member reports that its own connection to another has failed. */
 const OUTGOING =
   /prober |health check for peer|clock difference|became inactive|failed to dial|failed to reach the peer|request sent was ignored|get cluster response|resolv(e|ing) .*host|another history/i;
@@ -38,9 +41,7 @@ const kinds = new Map<string, LogKind | undefined>();
 
 export function troubleIn(record: LogRecord): Trouble | undefined {
   if (!mayTellOfTrouble(record)) return undefined;
-  const details =
-    record.format === 'zap' ? DETAIL_FIELDS.flatMap((name) => record.field(name) || []) : [];
-  const text = shortened([record.message, ...details].join(': '), MAX_SEARCHED_CHARACTERS);
+  const text = messageWithDetails(record);
   const kind = cachedKindOf(text);
   const incoming = incomingOf(record);
   if (incoming !== undefined) {
@@ -60,11 +61,23 @@ export function troubleIn(record: LogRecord): Trouble | undefined {
   };
 }
 
+export function messageWithDetails(record: LogRecord): string {
+  const details =
+    record.format === 'zap' ? DETAIL_FIELDS.flatMap((name) => record.field(name) || []) : [];
+  return shortened([record.message, ...details].join(': '), MAX_SEARCHED_CHARACTERS);
+}
+
 /** Whether a line is a warning or an error about the member itself, and not about a client. */
 export function isOwnWarning(record: LogRecord): boolean {
   const { level, message } = record;
   if (level !== 'warn' && level !== 'error') return false;
+  if (ROUTINE.test(message)) return false;
   return mayTellOfTrouble(record) && !ENDED_STREAM.test(message) && !incomingOf(record);
+}
+
+/** etcd 3.4 logs each failed connection as an error. Other rules judge whether those last. */
+export function isAboutConnection({ message }: LogRecord): boolean {
+  return OUTGOING.test(message) || /^rafthttp: failed to (read|write|find member) /.test(message);
 }
 
 /** Cuts the middle out of a long text. etcd puts the root cause at the end of an error. */
@@ -82,15 +95,8 @@ export function peerIdIn(record: LogRecord): string | undefined {
   return id !== undefined && /^[0-9a-f]{2,16}$/.test(id) ? id : undefined;
 }
 
-function mayTellOfTrouble({ level, format, message, program }: LogRecord): boolean {
+function mayTellOfTrouble({ level, message }: LogRecord): boolean {
   if (level === 'debug') return false;
-  if (format === 'plain') {
-    const isOfSystem = program === 'systemd' || program === 'kernel';
-    if (isOfSystem) return /\b(etcd|k3s|rke2)/.test(message);
-    if (program !== undefined && !SERVER_PROGRAM.test(program)) return false;
-    // A plain line with a level is k3s's own, and mostly not about etcd.
-    if (level !== undefined) return level === 'fatal';
-  }
   if (level === 'info' && !NOTABLE_INFO.test(message)) return false;
   return level === 'fatal' || !(QUOTING.test(message) || OF_A_CLIENT.test(message));
 }
@@ -106,7 +112,7 @@ function endsProcess(kind: string, { format, message }: LogRecord): boolean {
   );
 }
 
-function incomingOf(record: LogRecord): Incoming | undefined {
+export function incomingOf(record: LogRecord): Incoming | undefined {
   const { message } = record;
   if (
     /request (cluster ID mismatch|version incompatibility)|failed version compatibility/.test(

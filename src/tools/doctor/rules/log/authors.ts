@@ -3,7 +3,14 @@
 import { commandLine } from '../../advice.js';
 import type { Facts } from '../../facts.js';
 import type { LogFacts } from '../../log-facts.js';
-import { lackOfLeader, outgoingErrors, ownPeerUrls, peersOf, podAt } from '../../log-state.js';
+import {
+  failureOf,
+  lackOfLeader,
+  outgoingErrors,
+  ownPeerUrls,
+  peersOf,
+  podAt,
+} from '../../log-state.js';
 import { answering } from '../../member-state.js';
 import { kubectl, platformOf } from '../../platform.js';
 import { type Subject, subjectsOf } from '../../subjects.js';
@@ -23,7 +30,30 @@ export function authorsIn(facts: Facts): readonly Author[] {
 /** Returns the authors whose logs may still be true: nothing shows that they have served since. */
 export function currentAuthors(facts: Facts): readonly Author[] {
   return authorsIn(facts).filter(
-    ({ condition, log }) => condition !== 'serving' && !hasRunSince(log, facts),
+    ({ condition, log }) =>
+      condition !== 'serving' && !hasRunSince(log, facts) && !isRetired(log, facts),
+  );
+}
+
+/**
+ * Whether a member was replaced on purpose: it was removed while it served, nothing has started it
+ * again, and a member that joined just before or later has served after it.
+ */
+export function isRetired(log: LogFacts, { logs = [] }: Facts): boolean {
+  const failure = failureOf(log);
+  if (failure?.kind !== 'removed' || !log.run.hasServed) return false;
+  const { firstTime: removal = 0, preceding = [] } = failure;
+  const isNewcomer = (id: string): boolean =>
+    preceding.some(({ kind, text }) => kind === 'addition' && text.startsWith(id)) ||
+    !log.members.some((member) => member.id === id);
+  return logs.some(
+    ({ memberId, clusterId, run }) =>
+      memberId !== undefined &&
+      memberId !== log.memberId &&
+      clusterId === log.clusterId &&
+      isNewcomer(memberId) &&
+      run.hasServed &&
+      (run.lastTime ?? 0) >= removal - CLOCK_MILLIS,
   );
 }
 

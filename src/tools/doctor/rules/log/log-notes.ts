@@ -6,29 +6,55 @@ import { isProcessError } from '../../log-messages.js';
 import {
   eventText,
   failureOf,
-  finalWarnings,
   isCurrent,
   isExcerpt,
   isSilence,
   lackOfLeader,
   outgoingErrors,
+  precedingTexts,
   timeText,
+  unexplainedText,
 } from '../../log-state.js';
-import { type Author, authorsIn, hasOnlyLogs } from './authors.js';
+import { listText } from '../../subjects.js';
+import { type Author, authorsIn, hasOnlyLogs, isRetired } from './authors.js';
+import { doubtsAbout } from './incomplete.js';
 import { stopsInLoop } from './restart-loop.js';
 
+/** More senders than this are hardly a few clients with wrong settings. */
+const MANY_SENDERS = 10;
+
 export function logNotes(facts: Facts): readonly string[] {
-  return authorsIn(facts).flatMap((author) => {
-    const { log, condition } = author;
-    if (condition === 'serving') return overruledNotes(author, facts);
-    const hasVerdict =
-      failureOf(log) ||
-      lackOfLeader(log) ||
-      outgoingErrors(log).length > 0 ||
-      stopsInLoop(log.runs, facts.atMillis).length > 0;
-    if (!hasOnlyLogs(facts) || hasVerdict) return [];
-    return [...endNotes(author), ...warningNotes(author), ...finalWarningNotes(author)];
-  });
+  const authors = authorsIn(facts);
+  const retired = authors.filter(({ log }) => isRetired(log, facts));
+  const notes = authors
+    .filter((author) => !retired.includes(author))
+    .flatMap((author) => [
+      ...(author.log.unexplained ?? [])
+        .filter(({ text }) => text !== failureOf(author.log)?.text)
+        .map((error) => unexplainedText(error, author.name)),
+      ...stateNotes(author, facts),
+      ...earlierFailureNotes(author),
+      ...rejectionNotes(author),
+    ]);
+  const names = listText(retired.map(({ name }) => name));
+  return [
+    ...new Set(notes),
+    ...(retired.length > 0
+      ? [`the cluster has removed ${names}, and new members have joined`]
+      : []),
+  ];
+}
+
+function stateNotes(author: Author, facts: Facts): readonly string[] {
+  const { log, condition } = author;
+  if (condition === 'serving') return overruledNotes(author, facts);
+  const hasVerdict =
+    failureOf(log) ||
+    lackOfLeader(log) ||
+    outgoingErrors(log).length > 0 ||
+    stopsInLoop(log.runs, facts.atMillis).length > 0;
+  if (!hasOnlyLogs(facts) || hasVerdict) return [];
+  return [...stopNotes(author), ...warningNotes(author), ...doubtsAbout(author, facts)];
 }
 
 function overruledNotes({ name, log }: Author, { atMillis }: Facts): readonly string[] {
@@ -42,38 +68,52 @@ function overruledNotes({ name, log }: Author, { atMillis }: Facts): readonly st
   ];
 }
 
-function endNotes({ name, log }: Author): readonly string[] {
-  const { end, hasServed, lastTime } = log.run;
+function stopNotes({ name, log }: Author): readonly string[] {
+  const { end, lastTime } = log.run;
+  if (end !== 'signal') return [];
   const when = lastTime === undefined ? '' : ` at ${timeText(lastTime)}`;
-  if (end === 'signal') {
-    return [
-      `${name} was stopped by a signal${when}, without an error of its own. If nobody meant to stop it, look for a failing liveness probe, and for a kubelet and a container runtime with different cgroup drivers`,
-    ];
-  }
-  if (!hasServed && !isExcerpt(log)) {
-    return [
-      `the log of ${name} ends${when}, before it was ready to serve. It may still be starting, or was killed, as for exceeding a memory limit`,
-    ];
-  }
-  const failed = log.runs.filter((run) => run.end === 'error').length;
-  return failed === 0 ? [] : [`${counted(failed, 'earlier run')} of ${name} ended with an error`];
+  return [
+    `${name} was stopped by a signal${when}, without an error of its own. If nobody meant to stop it, look for a failing liveness probe, and for a kubelet and a container runtime with different cgroup drivers`,
+  ];
+}
+
+function earlierFailureNotes({ name, log }: Author): readonly string[] {
+  const event = log.earlierFailure;
+  if (!event || !isProcessError(event.kind) || event.kind === failureOf(log)?.kind) return [];
+  const how = event.kind === 'out-of-memory' ? 'for lack of memory' : 'with an error';
+  const quotation = [
+    eventText({ ...event, count: 1 }),
+    ...(event.kind === 'fatal' ? precedingTexts(event) : []),
+  ];
+  return [
+    `${counted(event.count, 'earlier run')} of ${name} ended ${how}; ${quotation.join('; ')}`,
+  ];
+}
+
+function rejectionNotes({ name, log }: Author): readonly string[] {
+  return (log.rejections ?? [])
+    .filter(({ senders }) => senders > MANY_SENDERS)
+    .map(({ port, count, senders, publicSenders, hasMoreSenders }) => {
+      const who = port === 'unknown' ? name : `the ${port} port of ${name}`;
+      const exposure =
+        publicSenders > MANY_SENDERS
+          ? `, of which ${publicSenders} are public. It seems to be open to the internet: check the firewall`
+          : '';
+      return `${who} has rejected ${count} connections from ${hasMoreSenders ? 'at least ' : ''}${senders} addresses${exposure}`;
+    });
 }
 
 /** Quotes the most frequent warning that no rule takes for a cause, and alarms that may be over. */
 function warningNotes({ name, log }: Author): readonly string[] {
-  const warnings = log.events.filter(
-    (event) =>
-      event.incoming || isProcessError(event.kind) || (isExcerpt(log) && event.kind !== 'stopped'),
+  const hasManySenders = log.rejections?.some(({ senders }) => senders > MANY_SENDERS);
+  const warnings = log.events.filter(({ incoming, kind }) =>
+    incoming
+      ? !hasManySenders
+      : isProcessError(kind) ||
+        (isExcerpt(log) && kind !== 'stopped' && kind !== 'unlisted-address'),
   );
   const oldAlarms = Object.values(log.alarms).filter((event) => !isCurrent(log, event));
   return [...warnings.sort((a, b) => b.count - a.count).slice(0, 1), ...oldAlarms].map((event) =>
     eventText(event, name),
   );
-}
-
-function finalWarningNotes({ name, log }: Author): readonly string[] {
-  const warnings = finalWarnings(log);
-  if (warnings === undefined) return [];
-  const last = warnings.lastMessage ? `; the last is: ${warnings.lastMessage}` : '';
-  return [`the log of ${name} ends with ${warnings.count} warnings or errors${last}`];
 }

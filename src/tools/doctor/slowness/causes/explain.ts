@@ -5,6 +5,7 @@ import { measureOf, merged } from '../digest/tally.js';
 import { hasFastDisk, measuredDisk, suspectedDisk } from './disk.js';
 import { FSYNCS, ROUND_TRIPS } from './live-sample.js';
 import { backgroundWork, defragmentation, pastDefragmentation } from './maintenance.js';
+import { secondVoter } from './membership.js';
 import { brokenLinks, slowNetwork } from './network.js';
 import { crashedMember, pausedProcess, starvedLeader } from './process.js';
 import { costlyCalls, largeDeletions, largeLists, largeScans, writeFlood } from './requests.js';
@@ -21,6 +22,7 @@ const DIRECT: readonly Detector[] = [
 ];
 /** Causes that are inferred from symptoms which the direct ones have too. Only one is reported. */
 const INDIRECT: readonly Detector[] = [
+  secondVoter,
   brokenLinks,
   slowNetwork,
   backgroundWork,

@@ -1,0 +1,56 @@
+import { randomUUID } from 'node:crypto';
+import { closeSync, openSync, unlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { errorMessage } from '../../errors.js';
+import { ToolError } from '../../tool-error.js';
+import { readFully } from './sync-file.js';
+
+/** Keeps blocks of bytes for later: the first in memory, and the rest in a temporary file. */
+export class Spool {
+  #freeMemoryBytes: number;
+  #descriptor: number | undefined;
+  #fileBytes = 0;
+
+  constructor(maxMemoryBytes: number) {
+    this.#freeMemoryBytes = maxMemoryBytes;
+  }
+
+  /**
+   * Stores a copy of a block, and returns the function that reads it.
+   * @throws ToolError if the temporary file cannot be written
+   */
+  add(block: Buffer): () => Buffer {
+    const { length } = block;
+    if (length <= this.#freeMemoryBytes) {
+      this.#freeMemoryBytes -= length;
+      const copy = Buffer.from(block);
+      return () => copy;
+    }
+    const position = this.#fileBytes;
+    const descriptor = this.#append(block);
+    return () => readFully(descriptor, Buffer.allocUnsafe(length), position);
+  }
+
+  close(): void {
+    if (this.#descriptor !== undefined) closeSync(this.#descriptor);
+    this.#descriptor = undefined;
+  }
+
+  #append(block: Buffer): number {
+    try {
+      if (this.#descriptor === undefined) {
+        const path = join(tmpdir(), `etcdkit-spool-${randomUUID()}`);
+        this.#descriptor = openSync(path, 'ax+', 0o600);
+        // Without a name, the file disappears in whatever way the process ends.
+        unlinkSync(path);
+      }
+      writeFileSync(this.#descriptor, block);
+      this.#fileBytes += block.length;
+      return this.#descriptor;
+    } catch (cause) {
+      const message = `a temporary file cannot be written: ${errorMessage(cause)}`;
+      throw new ToolError('io', message, { cause, hint: 'TMPDIR says where it is written' });
+    }
+  }
+}
