@@ -63,7 +63,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   diff: LIKE_DIFF,
   doctor: {
     0: 'no problem was found',
-    1: 'there is a verdict, or the examination is incomplete',
+    1: 'there is a verdict, a server log leaves a doubt, or an answer did not arrive',
     128: 'a data directory is missing',
   },
   'dump-logs': { 7: PARTIAL_LOG },
