@@ -79,7 +79,7 @@ it.skipIf(!canRunNodes).each([1, 3])(
     const [restored = first, ...others] = rebuilt;
     const report = await operator.type(restored, RESTORE);
     const printed = report.match(/(?<=^ +)(etcdkit|systemctl) .*/gm) ?? [];
-    expect(printed.slice(others.length)).toEqual([RESTART_KUBELET, DOCTOR]);
+    expect(printed.slice(others.length)).toEqual([RESTART_KUBELET, WAIT, DOCTOR]);
     for (const [at, node] of others.entries()) await node.run(printed[at] ?? '');
     expect(await Promise.all(rebuilt.map((node) => kubernetesFiles(node)))).toEqual(files);
     for (const node of rebuilt) await startPod(node, 'etcd');

@@ -80,7 +80,7 @@ export function podSteps(pod: PodReport): string[] {
   }
   if (otherCommands.length > 0) {
     const text =
-      'On each other node, stop etcd and the API server, move the old data away, and restore the same state:';
+      'On each other node that you have not restored yet, stop etcd and the API server, move any old data away, and restore the same state:';
     steps.push(step(text, otherCommands));
   }
   if (filesCommand !== undefined)
@@ -93,11 +93,12 @@ export function podSteps(pod: PodReport): string[] {
     steps.push('Move any stopped static pods back, and restart those that kept running.');
   return [
     ...steps,
-    step('Restart the kubelet, and check the cluster:', [
+    step('On each control-plane node, restart the kubelet, and check the cluster:', [
       'systemctl restart kubelet',
+      `etcdkit wait ${staticPodFlag(member)} --healthy --timeout 10m`,
       `etcdkit doctor ${staticPodFlag(member)}`,
     ]),
-    'Restart the kubelets of the other nodes, and then operators and other controllers.',
+    'Restart the kubelets of the workers, and then operators and other controllers.',
   ];
 }
 

@@ -48,7 +48,7 @@ export function archiveFile(archive: Omit<Archive, 'file'>): string {
 }
 
 /** Returns undefined if the file is not an archive. */
-export function parseArchive(file: string): Archive | undefined {
+function parseArchive(file: string): Archive | undefined {
   const [, backup, node = '', revision, day, time = '', checksum = '', pods, incomplete] =
     ARCHIVE_FILE.exec(file) ?? [];
   const millis = Date.parse(day + time.replaceAll('-', ':'));

@@ -96,7 +96,7 @@ export async function followBackups(job: FollowJob): Promise<void> {
     },
     async backUp(signal, leftBackup) {
       const { source, close } = job.connect();
-      const { manifest, laterFailures } = await makeBackup({
+      const { manifest, laterFailures, files } = await makeBackup({
         ...job,
         keys,
         retention: undefined,
@@ -107,6 +107,7 @@ export async function followBackups(job: FollowJob): Promise<void> {
         record: (outcome) => metrics.record('backup', outcome),
       }).finally(close);
       recorded = manifest.name;
+      filesFailure = files?.failure;
       laterFailures.forEach(report);
       prune(manifest);
       return manifest;

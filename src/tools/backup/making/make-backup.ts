@@ -89,6 +89,7 @@ export interface BackupResult {
    * stored anyway.
    */
   readonly laterFailures: readonly unknown[];
+  readonly files: IncludedFiles | undefined;
 }
 
 /**
@@ -119,7 +120,7 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
   await record({ ...backupOutcome(newer ?? manifest), isSuccess, isReset }).catch(remember);
   if (earlier !== undefined) onEvent({ kind: 'saved', manifest });
   if (files?.archive) onEvent({ kind: 'files', archive: files.archive, count: files.count });
-  if (earlier === undefined) return { manifest, laterFailures };
+  if (earlier === undefined) return { manifest, laterFailures, files };
   const warnings = [
     historyWarning(store, earlier, manifest),
     newKeyWarning(earlier, manifest),
@@ -132,7 +133,7 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
   }
   await applyRetention(job, manifest).catch(remember);
   if (store.isRemote) await readCatalog(store, { index: 'update' }).catch(unlessRefused);
-  return { manifest, laterFailures };
+  return { manifest, laterFailures, files };
 }
 
 /**
