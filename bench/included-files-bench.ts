@@ -80,7 +80,7 @@ function writeControlPlane(root: string, port: number): string {
   for (const name of KUBECONFIGS) write(`${name}.conf`, pem() + pem() + pem());
   const flags = Array.from(
     { length: PKI_FILES },
-    (_, at) => `--pem-${at}-file=${write(`pki/${at}.pem`, pem())}`,
+    (_, at) => `--pem-${String.fromCharCode(97 + at)}-file=${write(`pki/${at}.pem`, pem())}`,
   );
   for (const name of PODS) {
     const own = name === 'etcd' ? [`--listen-client-urls=http://127.0.0.1:${port}`] : [];
