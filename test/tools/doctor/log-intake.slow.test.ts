@@ -114,6 +114,30 @@ it.each(Object.entries(ENVELOPES))('a stall is found in the envelope %s', async 
   );
 });
 
+describe('a process that dies without a line of its logger', () => {
+  const exit = (unit: string, how = 'killed, status=9/KILL'): string =>
+    `Jan 01 00:11:00 oak systemd[1]: ${unit}.service: Main process exited, code=${how}\n`;
+  const composed = HEALTHY.replace(/^(?=.)/gm, 'store-1  | ');
+
+  it.each([
+    ['status=9/KILL', journal(HEALTHY) + exit('etcd')],
+    ['status=2', journal(HEALTHY) + exit('k3s', 'exited, status=2/INVALIDARGUMENT')],
+    ['code 137', `${composed}store-1 exited with code 137`],
+    ['SIGILL', `${HEALTHY}SIGILL: illegal instruction`],
+  ])('is reported by %s', async (quoted, log) => {
+    expect(await reportOf({ log })).toMatch(new RegExp(`^1\\. .*m3.*${quoted}`, 's'));
+  });
+
+  it.each([
+    ['has restarted', journal(HEALTHY) + exit('etcd') + journal(text(servingRun(700)))],
+    ['was asked to stop', journal(HEALTHY) + exit('etcd', 'killed, status=15/TERM')],
+    ['is another unit', journal(HEALTHY) + exit('web')],
+    ['is another container', `${composed}web-1 exited with code 137`],
+  ])('is no problem if it %s', async (_, log) => {
+    expect(await reportOf({ log })).toMatch(/^No problem/);
+  });
+});
+
 describe('other programs', () => {
   it('take one line, and use up no limit', async () => {
     const files = Array.from({ length: 2500 }, (_, at) => [`web-${at}/0.log`, OTHERS]);

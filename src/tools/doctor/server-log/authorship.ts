@@ -2,7 +2,13 @@
 
 import { ANY_LAUNCH_ERROR, CONNECTED_TO_STORE, kindOf } from '../log-messages.js';
 import { memberIdIn } from './identity.js';
-import { GO_CRASH, KLOG_HEAD, LOGRUS_HEAD, type ParsedRecord } from './parsed-record.js';
+import {
+  FAILED_EXIT,
+  GO_CRASH,
+  KLOG_HEAD,
+  LOGRUS_HEAD,
+  type ParsedRecord,
+} from './parsed-record.js';
 
 /**
  * - `etcd`: no other program writes this.
@@ -88,9 +94,11 @@ function authorshipOfText(record: ParsedRecord): Authorship {
     const mayEmbedEtcd = /k3s|rke2/.test(record.program ?? 'k3s');
     return record.level === 'fatal' && mayEmbedEtcd ? 'possible' : 'other';
   }
-  if (ABOUT_ETCD.test(text)) return isNotable(record) ? 'supervisor' : 'other';
-  if (ABOUT_EMBEDDER.test(text)) return isNotable(record) ? 'possible' : 'other';
+  if (ABOUT_ETCD.test(text) && isNotable(record)) return 'supervisor';
+  if (ABOUT_ETCD.test(text) || ABOUT_EMBEDDER.test(text))
+    return isNotable(record) || FAILED_EXIT.test(text) ? 'possible' : 'other';
   if (isOfSystem(record)) return 'other';
+  if (record.origin !== undefined && FAILED_EXIT.test(text)) return 'possible';
   if (OWN_TEXT.test(text)) return 'etcd';
   if (record.program === 'etcd' && HEADLESS_MESSAGE.test(text)) return 'etcd';
   const isPossible = GO_CRASH.test(text) || STACK_FRAME.test(text) || ANY_LAUNCH_ERROR.test(text);

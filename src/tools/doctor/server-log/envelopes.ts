@@ -52,6 +52,8 @@ const PREFIXES: readonly RegExp[] = [
   /^\[pod\/(?<origin>[\w.-]{1,253})\/(?<program>[\w.-]{1,253})\] /,
   // docker compose logs, and goreman, which puts the time of day first
   /^(?:\d\d:\d\d:\d\d +)?(?<origin>[\w.@-]{2,253}) {1,80}\| /,
+  // docker compose up, when a container ends
+  /^(?<origin>[\w.-]{2,253}) (?=exited with code \d)/,
   // talosctl logs, which names the node by its address
   /^(?<origin>\d{1,3}(?:\.\d{1,3}){3}): /,
   // The same with a host name, grep with a file name, and stern with a pod and a container.

@@ -15,7 +15,10 @@ const CAPNSLOG_HEAD = /^(?:(\d{4}-\d\d-\d\d [\d:.]{8,18}) )?([CFEWNIDT]) \| /;
 const RAFT_HEAD = /^raft(\d{4}\/\d\d\/\d\d [\d:.]{8,18}) ([A-Z]+): /;
 /** k3s and RKE2 write their own lines with logrus. */
 export const LOGRUS_HEAD = /^time="([^"]{19,40})" level=(\w+) /;
-export const GO_CRASH = /^(panic|fatal error): /;
+export const GO_CRASH = /^(panic|fatal error|SIG(ABRT|BUS|FPE|ILL|QUIT|SEGV|SYS|TRAP)): /;
+/** systemd or Compose says that a process has ended, but not with success, SIGINT or SIGTERM. */
+export const FAILED_EXIT =
+  /^(?:\S+\.service: [Mm]ain process exited, code=\w+, status=|exited with code )(?!(?:0|130|143|2\/INT|15\/TERM)\b)/;
 /** The format of Kubernetes' programs. */
 export const KLOG_HEAD = /^[IWEF]\d{4} \d/;
 
@@ -102,6 +105,8 @@ export class ParsedRecord implements LogRecord {
       this.#setHead('zap', fieldIn(json, 'ts'), fieldIn(json, 'level'), message);
       this.caller = fieldIn(json, 'caller');
       this.#json = json;
+    } else if (FAILED_EXIT.test(text)) {
+      this.level = 'error';
     } else {
       const logrus = LOGRUS_HEAD.exec(text);
       this.#setHead('plain', logrus?.[1], GO_CRASH.test(text) ? 'fatal' : logrus?.[2], text);
