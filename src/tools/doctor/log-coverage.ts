@@ -23,18 +23,45 @@ export function coverageGaps(logs: readonly LogFacts[]): readonly string[] {
     const own = periodOf([log]);
     return own.end > 0 && Math.max(own.start - start, end - own.end) > ALIKE_MILLIS;
   });
-  const newest = logs.find((log) => periodOf([log]).end === end);
-  const missing = (newest === undefined ? [] : peersOf(newest)).filter(
-    ({ id, peerUrls }) =>
-      !logs.some((log) => log.memberId === id || shareAddress(ownPeerUrls(log), peerUrls)),
-  );
-  const areAllIdentified = logs.every(({ memberId }) => memberId !== undefined);
+  const missing = membersWithoutLog(logs);
   return [
     ...shorter.map((log) => `The log of ${authorOf(log)} reaches only ${periodText([log])}.`),
-    ...(missing.length > 0 && areAllIdentified
-      ? [`There is no log of ${listText(missing.map(({ name }) => name))}.`]
-      : []),
+    ...(missing.length > 0 ? [`There is no log of ${listText(missing)}.`] : []),
   ];
+}
+
+/**
+ * Returns the files that stand in the place of a missing log: if `m1.log` is the log of m1, then
+ * `m3.log` was meant to be that of m3.
+ */
+export function filesMeantAsLogs(
+  logs: readonly LogFacts[],
+  files: readonly string[],
+): readonly { readonly member: string; readonly file: string }[] {
+  return membersWithoutLog(logs).flatMap((member) => {
+    const file = files.find(
+      (each) =>
+        each.includes(member) &&
+        logs.some(
+          ({ name, source }) =>
+            name && each.replaceAll(member, name) === source.replaceAll(member, name),
+        ),
+    );
+    return file === undefined ? [] : { member, file };
+  });
+}
+
+/** Returns no names if a log does not tell whose it is. */
+function membersWithoutLog(logs: readonly LogFacts[]): readonly string[] {
+  const { end } = periodOf(logs);
+  const newest = logs.find((log) => periodOf([log]).end === end);
+  if (newest === undefined || logs.some(({ memberId }) => memberId === undefined)) return [];
+  return peersOf(newest)
+    .filter(
+      ({ id, peerUrls }) =>
+        !logs.some((log) => log.memberId === id || shareAddress(ownPeerUrls(log), peerUrls)),
+    )
+    .map(({ name }) => name);
 }
 
 export function coverageJson({ logs }: Facts): readonly object[] | undefined {

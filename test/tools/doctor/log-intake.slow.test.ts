@@ -138,6 +138,18 @@ describe('a process that dies without a line of its logger', () => {
   });
 });
 
+it.each(['', 'Error from server: CrashLoopBackOff', 'panic: page 7 already freed'])(
+  'a file in the place of a missing log is not skipped: "%s"',
+  async (content) => {
+    const files = { 'etcd-m3.log': HEALTHY, 'etcd-m2.log': content };
+    for (const form of [files, { bundle: tarOf(files) }])
+      expect(await reportOf(form)).toMatch(/^1\. Incomplete.*etcd-m2.log: .* a log of m2/s);
+    expect(await reportOf({ 'etcd-m3.log': HEALTHY, 'web-m2.log': content })).toMatch(
+      /^No problem/,
+    );
+  },
+);
+
 describe('other programs', () => {
   it('take one line, and use up no limit', async () => {
     const files = Array.from({ length: 2500 }, (_, at) => [`web-${at}/0.log`, OTHERS]);

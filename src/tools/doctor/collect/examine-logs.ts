@@ -3,6 +3,7 @@
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { Facts } from '../facts.js';
+import { filesMeantAsLogs } from '../log-coverage.js';
 import { type ReadLogsOptions, readServerLogs } from '../server-log/read-logs.js';
 import type { LogRecord, MemberLog } from '../server-log/record.js';
 import { SlownessCollector } from '../slowness/digest/collector.js';
@@ -56,11 +57,19 @@ export async function examineLogs(
   }
   // The state of a member is judged by the end of its log. Past incidents do not depend on that.
   const whole = [...reader.histories].filter(([log]) => !log.isEndUnread);
+  const logs = whole.map(([log, history]) => history.facts(log, secrets));
+  const meant = filesMeantAsLogs(logs, account.filesWithoutEtcd);
+  for (const { member, file } of meant) {
+    omissions.add(
+      `${file}: it is named like a log of ${member}, but has no line that only etcd writes; name it with --log if it has an error`,
+      true,
+    );
+  }
   return {
-    logs: whole.map(([log, history]) => history.facts(log, secrets)),
+    logs,
     logIntake: {
       hasUnread: account.unreadCount > 0,
-      hasPathWithoutEtcd: withoutEtcd.length > 0 && !areImplied,
+      hasPathWithoutEtcd: meant.length > 0 || (withoutEtcd.length > 0 && !areImplied),
       skippedFiles: account.skippedFiles,
     },
     slowness: reader.slowness.finish(nodeClock.wallMillis()),

@@ -4,6 +4,7 @@ import { counted } from '../../../base/counted.js';
 
 /** Further files are only counted. */
 const MAX_REMEMBERED_FILES = 1000;
+const MAX_FILES_WITHOUT_ETCD = 10_000;
 const MAX_LISTED_FILES = 10;
 
 export class Account {
@@ -11,6 +12,8 @@ export class Account {
   skippedFiles = 0;
   /** Omissions that leave no doubt about the result, such as the future of `journalctl -f`. */
   readonly remarks: string[] = [];
+  /** The files in directories and archives that are empty, or have no line of etcd. */
+  readonly filesWithoutEtcd: string[] = [];
   readonly #reasons = new Map<string, string>();
   #forgotten = 0;
 
@@ -19,6 +22,10 @@ export class Account {
     if (this.#reasons.has(source)) return;
     if (this.#reasons.size < MAX_REMEMBERED_FILES) this.#reasons.set(source, reason);
     else this.#forgotten++;
+  }
+
+  addWithoutEtcd(source: string): void {
+    if (this.filesWithoutEtcd.length < MAX_FILES_WITHOUT_ETCD) this.filesWithoutEtcd.push(source);
   }
 
   get unreadCount(): number {

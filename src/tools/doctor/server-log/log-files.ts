@@ -71,8 +71,10 @@ async function walkArchive(
   for await (const file of filesOfArchive(packed, archive.path, context.budget)) {
     const name = `${archive.name}/${file.name.replace(/^\.?\//, '')}`;
     // macOS keeps the attributes of a file in another one beside it.
-    if (!file.isRegular || file.size === 0 || /\/\._[^/]*$/.test(name)) continue;
-    if (file.content !== undefined) {
+    if (!file.isRegular || /\/\._[^/]*$/.test(name)) continue;
+    if (file.size === 0) {
+      context.account.addWithoutEtcd(name);
+    } else if (file.content !== undefined) {
       await walk({ name, isNamed: false, chunks: chunksOf(file.content) }, context, nesting + 1);
     } else {
       context.account.addUnread(

@@ -226,8 +226,9 @@ async function readFile(
       ? 'unknown format, or too large for one JSON document'
       : 'unknown format';
     store.account.addUnread(name, `${reason}; it begins: ${beginning}`);
-  } else if (!streams.hasEtcd && !isNamed && start.length > 0) {
-    store.account.skippedFiles++;
+  } else if (!streams.hasEtcd && !isNamed) {
+    store.account.addWithoutEtcd(name);
+    if (start.length > 0) store.account.skippedFiles++;
   }
 }
 
