@@ -466,6 +466,12 @@ describe('as an argument', () => {
     expect((await doctor(content, '--max-unpacked-bytes=100000')).exitCode).toBe(0);
   });
 
+  it('a bundle that is cut off is read up to there', async () => {
+    const bundle = tarOf({ 'etcd.log': CRASHED, web: OTHERS.repeat(500) });
+    const { stdout } = await doctor(bundle.subarray(0, -20_000));
+    expect(stdout).toMatch(/damaged.*cannot be read to its end/s);
+  });
+
   it('archives are nested three deep at most', async () => {
     const three = tarOf({ a: zipOf({ b: tarOf(files) }) });
     expect((await doctor(three)).exitCode).toBe(0);

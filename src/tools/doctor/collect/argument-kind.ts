@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { isError } from '../../../base/errors.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import { UnpackBudget } from '../../backup/unpacking/refusal.js';
+import { UnpackBudget, UnpackRefusal } from '../../backup/unpacking/refusal.js';
 import { memberFormOf } from '../../sources/open/member-form.js';
 
 /** False also for what cannot be opened. It is then opened as a member's files, which says why. */
@@ -36,14 +36,20 @@ async function isMeantAsDataDirectory(path: string): Promise<boolean> {
 async function lacksMemberFiles(path: string, maxUnpackedBytes: number): Promise<boolean> {
   const { archivedFiles } = await import('../../backup/unpacking/archive.js');
   const { isMemberFile } = await import('../../sources/open/member-archive.js');
+  let hasOtherFiles = false;
   try {
-    for await (const { name } of archivedFiles(nodeFs, path, new UnpackBudget(maxUnpackedBytes))) {
+    for await (const { name, isRegular } of archivedFiles(
+      nodeFs,
+      path,
+      new UnpackBudget(maxUnpackedBytes),
+    )) {
       if (isMemberFile(name)) return false;
+      hasOtherFiles ||= isRegular;
     }
     return true;
   } catch (error) {
-    // Unpacking it as a member's files meets the same damage or limit, and reports it.
-    if (isError(error)) return false;
+    // The files before the damage decide. Either reader meets the damage or limit, and reports it.
+    if (isError(error)) return hasOtherFiles && !(error instanceof UnpackRefusal);
     throw error;
   }
 }
