@@ -150,6 +150,14 @@ it.each(['', 'Error from server: CrashLoopBackOff', 'panic: page 7 already freed
   },
 );
 
+it("an entry's severity stands in for a level that a log shipper has removed", async () => {
+  const entries = [...startingRun(), zap('critical', 'failed to open WAL', {}, 1)].map((line) => {
+    const { level, ...jsonPayload } = JSON.parse(line);
+    return { severity: level.toUpperCase(), jsonPayload };
+  });
+  expect(await reportOf({ export: JSON.stringify(entries) })).toContain('m3 cannot start');
+});
+
 describe('other programs', () => {
   it('take one line, and use up no limit', async () => {
     const files = Array.from({ length: 2500 }, (_, at) => [`web-${at}/0.log`, OTHERS]);

@@ -181,7 +181,7 @@ function entryOf(value: Record<string, unknown>): OpenedLine | undefined {
   const text =
     parsed === undefined || written?.startsWith(ZAP_START)
       ? written
-      : zapLine({ msg: written, ...parsed });
+      : zapLine({ level: fields.get('severity')?.toLowerCase(), msg: written, ...parsed });
   if (text === undefined) return undefined;
   const isPartial =
     text === value.log && !/[\n}]$/.test(text) && Buffer.byteLength(text) >= DOCKER_PART_BYTES;

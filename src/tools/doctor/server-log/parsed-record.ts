@@ -27,7 +27,7 @@ const LEVEL_NAMES: Readonly<Record<LogLevel, readonly string[]>> = {
   info: ['info', 'i', 'n'],
   warn: ['warn', 'warning', 'w'],
   error: ['error', 'dpanic', 'e'],
-  fatal: ['fatal', 'panic', 'c', 'f'],
+  fatal: ['fatal', 'panic', 'critical', 'alert', 'emergency', 'c', 'f'],
 };
 const LEVELS = new Map(
   Object.entries(LEVEL_NAMES).flatMap(([level, names]) =>
