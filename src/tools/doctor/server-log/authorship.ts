@@ -82,6 +82,7 @@ function authorshipOfZap(record: ParsedRecord): Authorship {
   if (OWN_CALLER.test(caller) || OWN_MESSAGE.test(message)) return 'etcd';
   if (memberIdIn(record) !== undefined || OWN_VARIABLE.test(record.text)) return 'etcd';
   if (CLIENT_CALLER.test(caller)) return 'other';
+  if (record.isCut && level === 'fatal') return 'possible';
   return caller === '' ? 'text' : 'possible';
 }
 

@@ -7,6 +7,8 @@ import type { LogFields, LogLevel, LogRecord } from './record.js';
 /** The beginning of a JSON line exactly as etcd writes it. Other JSON takes a slower path. */
 const ZAP_HEAD =
   /^\{"level":"(\w+)","ts":"([^"]+)",(?:"logger":"[^"]*",)?(?:"caller":"([^"]*)",)?"msg":"([^"\\]*)"/;
+/** A full disk may cut etcd's last line off before its message. */
+const CUT_FATAL_HEAD = /^\{"level":"(?:fatal|panic)"[^}]*$/;
 /** Time, level, logger and caller. Pasting may have turned the tabs between them into spaces. */
 const CONSOLE_HEAD =
   /^(\d\S{9,40})\s+(debug|info|warn|error|dpanic|panic|fatal)\s+(?:(?:[\w.-]{1,40}\s+)?(\S{1,200}\.(?:\w\w:\d+|ts))\s+)?/i;
@@ -95,7 +97,7 @@ export class ParsedRecord implements LogRecord {
     const brace = text.search(/\{ ?"/);
     const json = brace < 0 ? '{}' : text.slice(brace);
     const columns = CONSOLE_HEAD.exec(text);
-    const message = fieldIn(json, 'msg');
+    const message = fieldIn(json, 'msg') ?? (CUT_FATAL_HEAD.test(text) ? text : undefined);
     if (columns !== null) {
       const words = text.slice(columns[0].length, brace < 0 ? text.length : brace);
       this.#setHead('zap', columns[1], columns[2], words.trimEnd());
