@@ -64,9 +64,9 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
   protected override readonly loggerName = undefined;
 
   protected override async execute(typed: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const logArguments = await logsAmong(typed.positionals, typed.flags);
-    const others = argumentsOf(typed).filter((name) => !logArguments.includes(name));
-    const input = { ...typed, logArguments, positionals: await this.openMembers(others) };
+    const logs = await logsAmong(typed.positionals, typed.flags);
+    const others = argumentsOf(typed).filter((name) => !logs.logArguments.includes(name));
+    const input = { ...typed, ...logs, positionals: await this.openMembers(others) };
     const { flags } = input;
     const { terminal } = this;
     const format = this.requireFormat();

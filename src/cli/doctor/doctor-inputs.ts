@@ -42,10 +42,15 @@ interface StartFlags {
   readonly 'static-pod'?: string;
 }
 
-interface DoctorInput extends Pick<ParsedArguments, 'given' | 'positionals'> {
+interface DoctorInput extends Pick<ParsedArguments, 'given' | 'positionals'>, LogArguments {
   readonly flags: StartFlags;
-  /** The arguments that are read as server logs. They are not among `positionals`. */
+}
+
+interface LogArguments {
+  /** The arguments that are read as server logs only. They are not among `positionals`. */
   readonly logArguments: readonly string[];
+  /** The archives that have a member's files, and perhaps server logs beside them. */
+  readonly mixedArchives: readonly string[];
 }
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379';
@@ -68,15 +73,20 @@ interface Targets {
   readonly hasOnlyLogs: boolean;
 }
 
-/** Returns the arguments that are neither endpoints nor members' files, and so may be server logs. */
+/** Returns the arguments that may have server logs. */
 export async function logsAmong(
   names: readonly string[],
   flags: StartFlags,
-): Promise<readonly string[]> {
-  const { mayBeLogs } = await import('../../tools/doctor/collect/argument-kind.js');
-  const logs: string[] = [];
-  for (const name of names) if (await mayBeLogs(name, flags['max-unpacked-bytes'])) logs.push(name);
-  return logs;
+): Promise<LogArguments> {
+  const { argumentKind } = await import('../../tools/doctor/collect/argument-kind.js');
+  const logArguments: string[] = [];
+  const mixedArchives: string[] = [];
+  for (const name of names) {
+    const kind = await argumentKind(name, flags['max-unpacked-bytes']);
+    if (kind === 'logs') logArguments.push(name);
+    if (kind === 'both' && !flags.log.includes(name)) mixedArchives.push(name);
+  }
+  return { logArguments, mixedArchives };
 }
 
 export async function targetsOf({
@@ -151,7 +161,7 @@ export async function readDirectories(
  * @throws CommandFailure
  */
 export async function readStart(
-  { flags, given, positionals, logArguments }: DoctorInput,
+  { flags, given, positionals, logArguments, mixedArchives }: DoctorInput,
   places: readonly MemberPlace[],
   terminal: Terminal,
   format: OutputFormat,
@@ -161,7 +171,7 @@ export async function readStart(
   const { SETTING_KNOWLEDGE: knowledge } = await import('../../server/config/check-settings.js');
   const { readNamedSettings } = await import('./doctor-settings.js');
   const { written, unread } = await readNamedSettings(flags, knowledge);
-  const log = [...logArguments, ...flags.log];
+  const log = [...logArguments, ...mixedArchives, ...flags.log];
   const hasOtherInput =
     positionals.length + log.length > 0 ||
     ['endpoints', 'context', 'kubeadm', 'static-pod'].some((name) => given.has(name));
@@ -174,6 +184,7 @@ export async function readStart(
       log: {
         paths: log,
         presumed: logArguments.filter((name) => name !== '-'),
+        optional: mixedArchives,
         maxUnpackedBytes: flags['max-unpacked-bytes'],
         stdin: terminal.stdin,
         onProgress,

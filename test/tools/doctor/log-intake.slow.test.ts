@@ -5,6 +5,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
+import { create } from 'tar';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { readShownLogs, withLogs } from '../../../src/cli/ui/server-logs.js';
 import Doctor from '../../../src/commands/doctor.js';
@@ -136,6 +137,15 @@ describe('a process that dies without a line of its logger', () => {
   ])('is no problem if it %s', async (_, log) => {
     expect(await reportOf({ log })).toMatch(/^No problem/);
   });
+});
+
+it('a last line that is cut off anywhere after its level counts by that level', async () => {
+  const lineOf = (level: string) => zap(level, 'failed to save', {}, 660);
+  for (let end = '{"level":"fatal"'.length; end < lineOf('fatal').length; end++) {
+    const [fatal, info] = ['fatal', 'info'].map((level) => lineOf(level).slice(0, end));
+    expect(await reportOf({ log: HEALTHY + fatal }), fatal).toMatch(/^1\. /);
+    expect(await reportOf({ log: HEALTHY + info }), info).toMatch(/^No problem/);
+  }
 });
 
 it.each(['', 'Error from server: CrashLoopBackOff', 'panic: page 7 already freed'])(
@@ -478,6 +488,20 @@ describe('as an argument', () => {
     const bundle = tarOf({ 'etcd.log': CRASHED, web: OTHERS.repeat(500) });
     const { stdout } = await doctor(bundle.subarray(0, -20_000));
     expect(stdout).toMatch(/damaged.*cannot be read to its end/s);
+  });
+
+  it("an archive's logs are read beside its member's data", async () => {
+    const directory = await directoryWith({ 'web.log': OTHERS, 'm3.log': CRASHED });
+    await (await startEtcd({ storage: { directory: join(directory, 'data') } })).stop();
+    const archiveWith = (log: string) => create({ cwd: directory }, ['data', log]).concat();
+    expect(await doctor(await archiveWith('m3.log'))).toMatchObject({
+      exitCode: 1,
+      stdout: expect.stringContaining('page 7 already freed'),
+    });
+    expect(await doctor(await archiveWith('web.log'))).toMatchObject({
+      exitCode: 0,
+      stdout: expect.not.stringContaining('no line of etcd'),
+    });
   });
 
   it('archives are nested three deep at most', async () => {

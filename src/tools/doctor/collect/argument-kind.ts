@@ -7,17 +7,23 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { UnpackBudget, UnpackRefusal } from '../../backup/unpacking/refusal.js';
 import { memberFormOf } from '../../sources/open/member-form.js';
 
-/** False also for what cannot be opened. It is then opened as a member's files, which says why. */
-export async function mayBeLogs(path: string, maxUnpackedBytes: number): Promise<boolean> {
-  if (path === '-') return true;
+export type ArgumentKind = 'logs' | 'member' | 'both';
+
+/** An archive of a member's data is searched for logs only if a name in it suggests one. */
+const LOG_NAME = /log|journal/i;
+
+/** What cannot be opened counts as a member's files. Opening those says what is wrong. */
+export async function argumentKind(path: string, maxUnpackedBytes: number): Promise<ArgumentKind> {
+  if (path === '-') return 'logs';
   try {
     const stat = await nodeFs.stat(path);
-    if (stat === undefined) return false;
+    if (stat === undefined) return 'member';
     const form = await memberFormOf(path);
-    if (form === 'archive') return await lacksMemberFiles(path, maxUnpackedBytes);
-    return form === undefined && !(stat.isDirectory && (await isMeantAsDataDirectory(path)));
+    if (form === 'archive') return await archiveKind(path, maxUnpackedBytes);
+    if (form !== undefined) return 'member';
+    return stat.isDirectory && (await isMeantAsDataDirectory(path)) ? 'member' : 'logs';
   } catch (error) {
-    if (isSystemError(error)) return false;
+    if (isSystemError(error)) return 'member';
     throw error;
   }
 }
@@ -33,23 +39,21 @@ async function isMeantAsDataDirectory(path: string): Promise<boolean> {
   return false;
 }
 
-async function lacksMemberFiles(path: string, maxUnpackedBytes: number): Promise<boolean> {
+async function archiveKind(path: string, maxUnpackedBytes: number): Promise<ArgumentKind> {
   const { archivedFiles } = await import('../../backup/unpacking/archive.js');
   const { isMemberFile } = await import('../../sources/open/member-archive.js');
-  let hasOtherFiles = false;
+  const budget = new UnpackBudget(maxUnpackedBytes);
+  const seen = { member: false, log: false, other: false };
   try {
-    for await (const { name, isRegular } of archivedFiles(
-      nodeFs,
-      path,
-      new UnpackBudget(maxUnpackedBytes),
-    )) {
-      if (isMemberFile(name)) return false;
-      hasOtherFiles ||= isRegular;
+    for await (const { name, isRegular } of archivedFiles(nodeFs, path, budget)) {
+      if (isMemberFile(name)) seen.member = true;
+      else if (isRegular) seen[LOG_NAME.test(name) ? 'log' : 'other'] = true;
+      if (seen.member && seen.log) return 'both';
     }
-    return true;
   } catch (error) {
+    if (!isError(error)) throw error;
     // The files before the damage decide. Either reader meets the damage or limit, and reports it.
-    if (isError(error)) return hasOtherFiles && !(error instanceof UnpackRefusal);
-    throw error;
+    if (error instanceof UnpackRefusal || !(seen.log || seen.other)) return 'member';
   }
+  return seen.member ? 'member' : 'logs';
 }

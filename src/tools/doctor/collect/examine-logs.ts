@@ -20,6 +20,8 @@ export interface LogInputs extends ReadLogsOptions {
   readonly paths: readonly string[];
   /** Those of the paths that are taken for logs only because they are nothing else. */
   readonly presumed?: readonly string[];
+  /** Those of the paths that are examined in another way too, and need not have a log. */
+  readonly optional?: readonly string[];
   /** Set if the doctor has found the paths itself, so that they need not have a log. */
   readonly areImplied?: boolean;
   /** The period in which incidents are sought. */
@@ -37,12 +39,10 @@ export async function examineLogs(
   secrets: readonly string[],
   omissions: Omissions,
 ): Promise<ExaminedLogs> {
-  const { paths, period, presumed = [], areImplied = false } = inputs;
-  const { reader, account, withoutEtcd } = await readServerLogs(
-    paths,
-    () => new Digest(period),
-    inputs,
-  );
+  const { paths, period, presumed = [], optional = [], areImplied = false } = inputs;
+  const intake = await readServerLogs(paths, () => new Digest(period), inputs);
+  const { reader, account } = intake;
+  const withoutEtcd = intake.withoutEtcd.filter((path) => !optional.includes(path));
   const wrong = presumed.find((path) => withoutEtcd.includes(path));
   if (wrong !== undefined) {
     const message = `${wrong}: it has no server log of etcd, and is not the data directory of a member`;
