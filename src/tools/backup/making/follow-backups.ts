@@ -84,15 +84,18 @@ export async function followBackups(job: FollowJob): Promise<void> {
   let recorded: string | undefined;
   /** Set while included files are not stored. The changes are stored all the same. */
   let filesFailure: ToolError | undefined;
+  let areFilesCheckedAfterSignal = false;
   const follower = new Follower({
     ...job,
     windowMillis: retention?.withinMillis,
     async storeFiles(name, revision) {
       if (job.inclusion === undefined) return;
+      areFilesCheckedAfterSignal = false;
       const { archive, count, failure } = await job.inclusion.store(store, { name, revision });
       if (archive !== undefined) onEvent({ kind: 'files', archive, count });
       if (failure !== undefined && failure.message !== filesFailure?.message) report(failure);
       filesFailure = failure;
+      areFilesCheckedAfterSignal = job.signal.aborted;
     },
     async backUp(signal, leftBackup) {
       const { source, close } = job.connect();
@@ -150,6 +153,11 @@ export async function followBackups(job: FollowJob): Promise<void> {
   const late = `${STOP_MILLIS / 1000} s after the signal`;
   if (lost !== undefined)
     throw new StoreError(`${lost}: the store has not taken them ${late}`, undefined);
+  if (filesFailure !== undefined) throw filesFailure;
+  if (job.inclusion !== undefined && !areFilesCheckedAfterSignal) {
+    const message = `the latest included files may not be stored: a request was still open ${late}`;
+    throw new StoreError(message, undefined);
+  }
   warn(`stopped ${late} while a request was open; all changes that were received are stored`);
 }
 
