@@ -1,18 +1,26 @@
 import { createHash } from 'node:crypto';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { fileChunks } from '../../storage/file-chunks.js';
 
 /*
  * Helpers for the streams of bytes in which backup files are read and written, and for working on
  * several chunks or files at once with a bounded amount of memory.
  */
 
-const FILE_CHUNK_BYTES = 1024 * 1024;
-
-export async function* fileChunks(fs: Fs, path: string): AsyncGenerator<Buffer> {
+export async function* chunksOfFile(
+  fs: Fs,
+  path: string,
+  report?: (done: number, total: number) => void,
+): AsyncGenerator<Buffer> {
   const file = await fs.open(path, { read: true });
   try {
     const size = await file.size();
-    for (let at = 0; at < size; at += FILE_CHUNK_BYTES) yield await file.read(at, FILE_CHUNK_BYTES);
+    let done = 0;
+    for await (const chunk of fileChunks(file, size)) {
+      done += chunk.length;
+      report?.(done, size);
+      yield chunk;
+    }
   } finally {
     await file.close();
   }

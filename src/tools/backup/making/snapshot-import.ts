@@ -3,7 +3,7 @@ import { ToolError } from '../../../base/tool-error.js';
 import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
 import { damagePhrase } from '../../files/database/verify-file.js';
 import { isInFuture } from '../backup-order.js';
-import { fileChunks, sha256Of } from '../chunks.js';
+import { chunksOfFile, sha256Of } from '../chunks.js';
 import type { EncryptionKeys } from '../encryption/encryption-keys.js';
 import { OwnKeys } from '../encryption/key-ids.js';
 import { readInventory } from '../inventory.js';
@@ -212,7 +212,7 @@ function sourceOf(file: CheckedSnapshot, clusterId: string, before?: Manifest): 
     revision: facts.revision,
     async *snapshot(): AsyncGenerator<SnapshotPart> {
       let remainingBytes = bytes;
-      for await (const blob of fileChunks(nodeFs, path)) {
+      for await (const blob of chunksOfFile(nodeFs, path)) {
         remainingBytes -= blob.length;
         yield { blob, remainingBytes };
       }

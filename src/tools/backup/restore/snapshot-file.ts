@@ -10,7 +10,7 @@ import {
   planBump,
   standbyRevision,
 } from '../../files/snapshot-restore/restored-rows.js';
-import { fileChunks } from '../chunks.js';
+import { chunksOfFile } from '../chunks.js';
 
 /* The second half of a restore for tools that restore a snapshot file themselves, as k3s does. */
 
@@ -43,7 +43,7 @@ export async function snapshotFileOf(
     throw new ToolError('failed', 'snapshot missing hash but --skip-hash-check=false', { hint });
   }
   if (bumpRevision > 0n) await bump(path, bumpRevision);
-  return withHash(fileChunks(nodeFs, path));
+  return withHash(chunksOfFile(nodeFs, path));
 }
 
 /** Returns false if the file had none. */

@@ -3,7 +3,7 @@ import { openPromise } from 'yauzl';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { temporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
-import { fileChunks } from '../../../storage/file-chunks.js';
+import { chunksOfFile } from '../chunks.js';
 import { type Chunks, type Content, openLayers } from './layers.js';
 import { UnpackBudget } from './refusal.js';
 import { type ArchivedFile, tarFiles } from './tar.js';
@@ -17,7 +17,7 @@ type Report = (done: number, total: number) => void;
 
 /** Opens a file on disk, without the compressions around it. */
 export function openPacked(fs: Fs, path: string, report: Report = () => {}): Promise<Content> {
-  return openLayers(chunksOf(fs, path, report));
+  return openLayers(chunksOfFile(fs, path, report));
 }
 
 /**
@@ -106,20 +106,5 @@ async function chargeZip(path: string, budget: UnpackBudget): Promise<void> {
     for await (const entry of archive.eachEntry()) budget.addBytes(entry.uncompressedSize);
   } finally {
     archive.close();
-  }
-}
-
-async function* chunksOf(fs: Fs, path: string, report: Report): AsyncGenerator<Uint8Array> {
-  const file = await fs.open(path, { read: true });
-  try {
-    const size = await file.size();
-    let done = 0;
-    for await (const chunk of fileChunks(file, size)) {
-      done += chunk.length;
-      report(done, size);
-      yield chunk;
-    }
-  } finally {
-    await file.close();
   }
 }
