@@ -53,8 +53,6 @@ interface LogArguments {
   readonly mixedArchives: readonly string[];
 }
 
-const DEFAULT_ENDPOINT = '127.0.0.1:2379';
-
 /** The flags that name a cluster, or a member of one. */
 const CLUSTER_FLAGS = ['context', 'endpoints', 'kubeadm', 'static-pod'];
 
@@ -117,7 +115,7 @@ export async function endpointsOf(
   { logs = [], settings, omissions }: ExaminedStart,
   access: ClusterAccess,
 ): Promise<readonly string[]> {
-  const { isOutOfReach } = await import('../../tools/doctor/own-connection.js');
+  const { DEFAULT_ENDPOINT, isOutOfReach } = await import('../../tools/doctor/own-connection.js');
   // A pod's address is silent outside of its cluster, which says nothing about the member.
   const reliesOnLogs = settings.every((each) => logs.length > 0 && isOutOfReach(each));
   if (!targets.hasOnlyLogs || !reliesOnLogs)

@@ -7,7 +7,7 @@ import { fileOf, isOn, urlsOf } from './settings.js';
 import type { SettingsFacts } from './start-facts.js';
 import { isWildcard, urlParts, urlText } from './urls.js';
 
-const DEFAULT_ENDPOINT = '127.0.0.1:2379';
+export const DEFAULT_ENDPOINT = '127.0.0.1:2379';
 
 export interface GuessedEndpoint {
   readonly endpoint: string;

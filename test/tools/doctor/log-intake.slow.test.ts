@@ -118,12 +118,16 @@ it.each(Object.entries(ENVELOPES))('a stall is found in the envelope %s', async 
 describe('a process that dies without a line of its logger', () => {
   const exit = (unit: string, how = 'killed, status=9/KILL'): string =>
     `Jan 01 00:11:00 oak systemd[1]: ${unit}.service: Main process exited, code=${how}\n`;
+  const k3s = journal(HEALTHY).replaceAll(' etcd[', ' k3s[');
+  const klog = (program: string, level: string): string =>
+    `Jan 01 00:11:00 oak ${program}[7]: ${level}0101 00:11:00.000000 7 server.go:1] leaderelection lost\n`;
   const composed = HEALTHY.replace(/^(?=.)/gm, 'store-1  | ');
 
   it.each([
     ['status=9/KILL', journal(HEALTHY) + exit('etcd')],
     ['status=2', journal(HEALTHY) + exit('k3s', 'exited, status=2/INVALIDARGUMENT')],
     ['code 137', `${composed}store-1 exited with code 137`],
+    ['leaderelection lost', k3s + klog('k3s', 'F')],
     ['SIGILL', `${HEALTHY}SIGILL: illegal instruction`],
   ])('is reported by %s', async (quoted, log) => {
     expect(await reportOf({ log })).toMatch(new RegExp(`^1\\. .*m3.*${quoted}`, 's'));
@@ -132,6 +136,8 @@ describe('a process that dies without a line of its logger', () => {
   it.each([
     ['has restarted', journal(HEALTHY) + exit('etcd') + journal(text(servingRun(700)))],
     ['was asked to stop', journal(HEALTHY) + exit('etcd', 'killed, status=15/TERM')],
+    ['is a scheduler beside k3s', k3s + klog('kube-scheduler', 'F')],
+    ['is k3s, and goes on after an error', k3s + klog('k3s', 'E')],
     ['is another unit', journal(HEALTHY) + exit('web')],
     ['is another container', `${composed}web-1 exited with code 137`],
   ])('is no problem if it %s', async (_, log) => {

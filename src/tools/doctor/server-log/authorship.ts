@@ -88,7 +88,10 @@ function authorshipOfZap(record: ParsedRecord): Authorship {
 
 function authorshipOfText(record: ParsedRecord): Authorship {
   const text = record.text.slice(0, MAX_SEARCHED_CHARACTERS);
-  if (KLOG_HEAD.test(text)) return 'other';
+  if (KLOG_HEAD.test(text)) {
+    // k3s runs Kubernetes and etcd in one process, so a fatal error of either ends both.
+    return record.level === 'fatal' && record.program === 'k3s' ? 'possible' : 'other';
+  }
   if (LOGRUS_HEAD.test(text)) {
     if (text.includes('not a member of the etcd cluster')) return 'supervisor';
     if (CONNECTED_TO_STORE.test(text)) return 'possible';

@@ -53,7 +53,7 @@ export class LineParser {
     this.#heading = heading;
   }
 
-  /** Reads the entries in a JSON value or a row of CSV. Returns whether it has any. */
+  /** Reads the entries in a JSON value or a row of CSV. Returns false if there are none. */
   addEntries(value: unknown, outer: Labels = {}): boolean {
     let hasEntries = false;
     for (const entry of entriesIn(value)) {

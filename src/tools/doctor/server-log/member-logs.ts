@@ -89,7 +89,7 @@ function supplyYears(sections: readonly Section[]): void {
   );
   if (dated.length === 0) return;
   const latest = Math.max(...dated);
-  for (const section of sections) if (!section.stream.hasYear) section.moveNear(latest);
+  for (const section of sections) if (!section.stream.hasYear) section.inferYearFrom(latest);
 }
 
 /** Returns the members that may have written a section, by the strongest evidence that there is. */

@@ -77,7 +77,10 @@ function earliest(cursors: readonly Cursor[]): Cursor | undefined {
   return found;
 }
 
-/** A server may write the same line twice, so a line counts as often as any one section has it. */
+/**
+ * Drops the lines that overlapping copies of a log repeat. A line that occurs twice in one section
+ * was logged twice, and both are kept.
+ */
 class Duplicates {
   #recent = new Map<string, Map<Section, number>>();
   #older = new Map<string, Map<Section, number>>();

@@ -88,7 +88,10 @@ export class ParsedRecord implements LogRecord {
   }
 
   #parseOtherFormats(text: string): void {
-    if (KLOG_HEAD.test(text)) return;
+    if (KLOG_HEAD.test(text)) {
+      if (text.startsWith('F')) this.level = 'fatal';
+      return;
+    }
     const capnslog = CAPNSLOG_HEAD.exec(text) ?? RAFT_HEAD.exec(text);
     if (capnslog !== null) {
       this.#setHead('capnslog', capnslog[1], capnslog[2], text.slice(capnslog[0].length));

@@ -85,10 +85,10 @@ export class Section {
     updateIdentity(this.identity, next.identity);
   }
 
-  /** Gives times without a year that of another log. */
-  moveNear(reference: number): void {
+  /** Syslog's times have no year. This chooses the one that is closest to a time in another log. */
+  inferYearFrom(datedMillis: number): void {
     if (this.firstTime === undefined || this.lastTime === undefined) return;
-    this.#shiftMillis = inYearNear(this.lastTime, reference) - this.lastTime;
+    this.#shiftMillis = inYearNear(this.lastTime, datedMillis) - this.lastTime;
     this.firstTime += this.#shiftMillis;
     this.lastTime += this.#shiftMillis;
   }
