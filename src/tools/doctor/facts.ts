@@ -9,6 +9,7 @@ import type { CertificateFault } from '../../protocol/tls/x509/verify-certificat
 import type { DirectoryPlace } from '../replay/examination/directory-place.js';
 import type { LogFacts, LogIntake } from './log-facts.js';
 import type { MetricsWindow } from './metrics.js';
+import type { MemberSeries, MetricsHistory } from './series/series.js';
 import type { LatencyProbes, SlownessFacts, TimeRange } from './slowness-facts.js';
 import type { SettingsFacts } from './start-facts.js';
 import type { RecentWrites } from './write-facts.js';
@@ -406,6 +407,10 @@ export interface Facts {
   readonly peers?: readonly PeerFacts[] | undefined;
   /** What the server logs say about slow requests. */
   readonly slowness?: SlownessFacts | undefined;
+  /** The members' metrics from Prometheus. */
+  readonly history?: MetricsHistory | undefined;
+  /** The pages of `/metrics` that were found in files, joined by member. */
+  readonly savedMetrics?: readonly MemberSeries[] | undefined;
   /** The period in which incidents are sought. */
   readonly period?: TimeRange | undefined;
   /** Undefined if the hashes were not compared. */

@@ -69,6 +69,23 @@ export function total(samples: Samples, name: string, label = ''): number | unde
   return sum;
 }
 
+/** Like {@link total}, for the samples that have one of the given values in each label. */
+export function totalWhere(
+  samples: Samples,
+  name: string,
+  labels: Readonly<Record<string, readonly string[]>>,
+): number | undefined {
+  const wanted = Object.entries(labels).map(([label, values]) =>
+    values.map((value) => `${label}="${value}"`),
+  );
+  let sum: number | undefined;
+  for (const [key, value] of samplesOf(samples, name)) {
+    const isWanted = wanted.every((pairs) => pairs.some((pair) => key.includes(pair)));
+    if (isWanted && Number.isFinite(value)) sum = (sum ?? 0) + value;
+  }
+  return sum;
+}
+
 /** Returns a label's value in the first sample of a metric, or undefined if it is missing. */
 export function labelOf(samples: Samples, name: string, label: string): string | undefined {
   const key = samplesOf(samples, name).find(([sample]) => sample !== name)?.[0];

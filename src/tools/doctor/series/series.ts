@@ -1,0 +1,48 @@
+/** The time series of a member, as plain data. Every source of measurements yields this form. */
+
+import { memberIdOf, type Samples, totalWhere } from '../metrics.js';
+import { READING_NAMES, READINGS, type Reading } from './readings.js';
+
+export interface Series {
+  /** When the readings were taken, in ms since 1970. They ascend, and may have gaps. */
+  readonly times: readonly number[];
+  /** A value for each time, or null. Counters are as the member told them, with their resets. */
+  readonly readings: Readonly<Partial<Record<Reading, readonly (number | null)[]>>>;
+}
+
+export interface MemberSeries extends Series {
+  /** The pod, instance or file. */
+  readonly name: string;
+  readonly memberId: string | undefined;
+}
+
+/** What Prometheus has stored about one cluster. */
+export interface MetricsHistory {
+  /** The period in which incidents are sought. The series begin earlier, for comparison. */
+  readonly start: number;
+  readonly end: number;
+  /** The usual time between two points: the scrape interval, or more in a long period. */
+  readonly stepMillis: number;
+  readonly members: readonly MemberSeries[];
+}
+
+export interface Scrape {
+  readonly time: number;
+  readonly samples: Samples;
+}
+
+/** Returns the series of some pages of one member's metrics, which are ordered by time. */
+export function seriesOf(name: string, scrapes: readonly Scrape[]): MemberSeries {
+  const readings: Partial<Record<Reading, (number | null)[]>> = {};
+  for (const reading of READING_NAMES) {
+    const { metric, labels } = READINGS[reading];
+    const values = scrapes.map(({ samples }) => totalWhere(samples, metric, labels) ?? null);
+    if (values.some((value) => value !== null)) readings[reading] = values;
+  }
+  return {
+    name,
+    memberId: memberIdOf(scrapes.at(-1)?.samples ?? {}),
+    times: scrapes.map(({ time }) => time),
+    readings,
+  };
+}
