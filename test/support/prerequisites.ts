@@ -24,6 +24,7 @@ const OPTIONAL_PROGRAMS = [
   'fish',
   'gcc',
   'jq',
+  'prometheus',
   'promtool',
   'pytest-3',
   'restic',
