@@ -170,6 +170,11 @@ export class Stage {
     });
   }
 
+  /** Whether a fault goes on until {@link heal}. */
+  get hasFaults(): boolean {
+    return this.#remedies.length > 0;
+  }
+
   /** Ends all faults. */
   async heal(): Promise<void> {
     await Promise.all(this.#remedies.splice(0).map((remedy) => remedy()));

@@ -18,7 +18,8 @@ export interface Scenario extends StagePlan {
   readonly happen: (stage: Stage) => Promise<unknown>;
 }
 
-const FAULT_MILLIS = 8000;
+/** Long enough for four scrapes. */
+const FAULT_MILLIS = 12_000;
 
 function on(servers: readonly Server[], scenario: Omit<Scenario, 'server'>): Scenario[] {
   return servers.map((server) => {
@@ -117,7 +118,7 @@ export const INCIDENTS: readonly Scenario[] = [
     name: 'large-lists',
     causes: ['large-reads'],
     prepare: fillFleet,
-    happen: lasting(listFleet, 4000),
+    happen: lasting(listFleet),
   }),
   ...on([6], {
     name: 'lists-under-kubernetes',
@@ -130,7 +131,7 @@ export const INCIDENTS: readonly Scenario[] = [
     happen: lasting((stage) => {
       const list = () => stage.api.list(`${CONFIG_MAPS}?labelSelector=app%3Dnone`);
       stage.repeat(1200, () => times(6, list));
-    }, 4000),
+    }),
   }),
   ...on([6], {
     name: 'lease-with-many-keys',
@@ -211,7 +212,7 @@ export const HEALTHY_RUNS: readonly Scenario[] = [
       stage.repeat(1500, async () => {
         for await (const _ of stage.client().maintenance.snapshot()) await sleep(0);
       });
-    }, 1000),
+    }),
   }),
   ...on([6, 'ours'], {
     name: 'rolling-restart',
