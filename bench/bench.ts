@@ -23,6 +23,7 @@ import { OfflineBench } from './offline-bench.js';
 import type { BenchOptions, ServerKind } from './options.js';
 import type { BenchParts } from './parts.js';
 import { pastFigures } from './past-bench.js';
+import { prometheusFigures } from './prometheus-bench.js';
 import { type Figure, plainFigure, rateFigure } from './results.js';
 import { MEBIBYTE } from './rounds.js';
 import { serverLogFigures } from './server-log-bench.js';
@@ -149,6 +150,7 @@ export class Bench {
     if (only.includes('past') || only.includes('fortnight'))
       figures.push(...(await pastFigures(this.#parts)));
     if (only.includes('find')) figures.push(...(await findFigures(this.#parts)));
+    if (only.includes('prometheus')) figures.push(...(await prometheusFigures(this.#parts)));
     if (only.includes('server-log')) figures.push(...(await serverLogFigures(this.#parts)));
     if (only.includes('command')) figures.push(...(await this.#commands.run()));
     if (only.includes('exec')) figures.push(...(await execFigures(this.#parts)));

@@ -51,6 +51,7 @@ export const WORKLOAD_NAMES = [
   'exec',
   'find',
   'server-log',
+  'prometheus',
   'past',
   'fortnight',
   'large',

@@ -10,6 +10,7 @@ import {
   START_FLAGS,
   targetsOf,
 } from '../cli/doctor/doctor-inputs.js';
+import { prometheusFlags } from '../cli/doctor/prometheus-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { writeTextFile } from '../cli/files/text-file.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
@@ -31,8 +32,9 @@ const FLAGS = {
     'the --listen-client-http-urls or --listen-metrics-urls of members on other machines',
   ),
   ...START_FLAGS,
-  since: sinceFlag('look for incidents in the server logs after this time'),
-  until: timeFlag('look for incidents in the server logs up to this time'),
+  ...prometheusFlags(),
+  since: sinceFlag('look for incidents after this time'),
+  until: timeFlag('look for incidents up to this time'),
   ...WAL_DIRS_FLAG,
 };
 
@@ -40,7 +42,7 @@ const FLAGS = {
 export default class Doctor extends ClientCommand<typeof FLAGS> {
   static override summary = 'Diagnoses why a cluster is slow, full or down, and suggests fixes';
   static override description =
-    'Examines the servers at some endpoints, with the other members of their cluster, and the data directories of stopped members. Prints the root causes, most important first, each with its evidence and the steps to fix it.\n\nFor a member that does not start, its server log is enough: --log works on any machine. On the machine of the member, add --kubeadm, --static-pod or --settings. It then checks what etcd checks at startup, and names the setting to change.\n\nFrom the server logs it also reports past incidents: when the cluster was slow, and why.\n\nWithout arguments it examines the cluster of --endpoints. Changes nothing. The exit code is 0 if no problem was found, or only incidents that are over, and 1 for a problem or an incomplete examination.';
+    'Examines the servers at some endpoints, with the other members of their cluster, and the data directories of stopped members. Prints the root causes, most important first, each with its evidence and the steps to fix it.\n\nFor a member that does not start, its server log is enough: --log works on any machine. On the machine of the member, add --kubeadm, --static-pod or --settings. It then checks what etcd checks at startup, and names the setting to change.\n\nFrom the server logs, and from the metrics in --prometheus, it also reports past incidents: when the cluster was slow, and why. Prometheus is asked about the last 24 hours, unless --since or --until is given.\n\nWithout arguments it examines the cluster of --endpoints. Changes nothing. The exit code is 0 if no problem was found, or only incidents that are over, and 1 for a problem or an incomplete examination.';
   static override knownAs = [
     'diagnose|debug|troubleshoot|why|repair|fix|checkup',
     'cluster-info dump => --bundle bundle.tar.gz',
@@ -54,6 +56,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     '# A member of Kubernetes that does not start\n<%= config.bin %> doctor --kubeadm',
     '# A member managed by systemd\njournalctl -u etcd -n 200 | <%= config.bin %> doctor --settings /etc/default/etcd --log -',
     '# Why it was slow last night\nkubectl logs POD | <%= config.bin %> doctor --log - --since yesterday',
+    '# The same from metrics, without access to etcd\n<%= config.bin %> doctor --prometheus http://localhost:9090 --since yesterday',
     '# The files of a stopped member\n<%= config.bin %> doctor default.etcd',
     '# For somebody who cannot reach the cluster\n<%= config.bin %> doctor --bundle doctor.json',
   ];
@@ -87,10 +90,18 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
           start,
           options.access,
         );
+        const { prometheusSource } = await import('../cli/doctor/prometheus-source.js');
+        // Files alone may be of any cluster, whatever context the environment names.
+        const usesContext = endpoints.length > 0 || flags.prometheus !== '';
+        const context = usesContext ? connection.session.context : undefined;
+        const prometheus = await prometheusSource(this.parsedArguments, context, period, terminal);
         const directories = await readDirectories(start, endpoints.length > 0, terminal, format);
         const { examine } = await import('../tools/doctor/collect/examine.js');
-        const facts = await examine({ ...start, endpoints, directories, ...options });
-        if (start.refusal && !facts.servers.some(({ status }) => status)) throw start.refusal;
+        const { withHistory } = await import('../tools/doctor/prometheus/history.js');
+        const present = await examine({ ...start, endpoints, directories, ...options });
+        const facts = await withHistory(present, prometheus);
+        if (start.refusal && !facts.history && !facts.servers.some(({ status }) => status))
+          throw start.refusal;
         const { notes, resets } = await contextBackups(connection.session, facts);
         await this.#report({ ...facts, period, resets }, notes, flags);
       },

@@ -6,13 +6,15 @@ import { errorMessage } from '../base/errors.js';
 import { valueFlag } from '../base/flags/declaration.js';
 import { prefixRange } from '../base/key-range.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
+import { shownText } from '../base/shown-key.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { contextBackups } from '../cli/doctor/context-backups.js';
 import { START_FLAGS } from '../cli/doctor/doctor-inputs.js';
+import { prometheusFlags } from '../cli/doctor/prometheus-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
-import { momentOf, sinceFlag } from '../cli/frame/args/time-flags.js';
+import { periodOf, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import { CONNECTION_FLAGS } from '../cli/frame/catalog/global-flags.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
@@ -24,12 +26,13 @@ import { chosenState, FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flag
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import type { Health, Overview } from '../cli/ui/page/api.js';
 import type { PageServer } from '../cli/ui/page-server.js';
-import type { ShownLogs } from '../cli/ui/server-logs.js';
+import type { Past, ShownLogs } from '../cli/ui/server-logs.js';
 import type { TakeBackCommands } from '../cli/ui/take-back.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { connectionFlags } from '../cli/write/undo-command.js';
 import { GrpcCode, isEtcdError, RpcError } from '../protocol/proto/errors.js';
 import { isLatest } from '../tools/backup/recovery-target.js';
+import type { TimeRange } from '../tools/doctor/slowness-facts.js';
 import { isJoined } from '../tools/sources/abilities.js';
 import { contextNameIn } from '../tools/sources/endpoint-text.js';
 import { type Source, withSource } from '../tools/sources/open/open-source.js';
@@ -43,7 +46,9 @@ const FLAGS = {
   prefix: { ...prefixFlag('read only the keys that begin with the key'), mayBeEmpty: false },
   ...FROM_FLAG,
   since: sinceFlag('begin with the changes and incidents after this time'),
+  until: timeFlag('look for incidents up to this time'),
   log: START_FLAGS.log,
+  ...prometheusFlags(),
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   ...DECODE_FLAGS,
   ...SOURCE_FLAGS,
@@ -67,7 +72,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Ui extends SourceCommand<typeof FLAGS> {
   static override summary = 'Serves a read-only web UI for history, keys, space and health';
   static override description =
-    'Prints the URL of the web UI, and serves it until interrupted. The web UI shows a timeline of the changes with their diffs and the commands that revert them, the keys at any revision, a treemap of their sizes, and the findings of `doctor`. With --log it plots the slow requests and incidents in server logs; unless the command line also names a cluster or a source, it shows only these. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from, and changes nothing. It listens only on 127.0.0.1. Anyone with the URL can read the keys. The contents of Kubernetes Secrets are not sent to the browser unless --show-secrets is set.';
+    'Prints the URL of the web UI, and serves it until interrupted. The web UI shows a timeline of the changes with their diffs and the commands that revert them, the keys at any revision, a treemap of their sizes, and the findings of `doctor`. With --log or --prometheus it plots the slow requests and incidents in server logs or metrics; unless the command line also names a cluster or a source, it shows only these. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from, and changes nothing. It listens only on 127.0.0.1. Anyone with the URL can read the keys. The contents of Kubernetes Secrets are not sent to the browser unless --show-secrets is set.';
   static override knownAs = [
     'web|gui|webui|browse|instaweb|dashboard',
     'mount [-r|--repo=DIR] => --from DIR',
@@ -92,14 +97,26 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     const names = sourceNames(flags.from, argument);
     if (surplus !== undefined) throw badArguments('ui shows one source at a time');
     if (flags.port > MAX_PORT) throw badArguments(`--port must be at most ${MAX_PORT}`);
-    const since = momentOf(flags.since, '--since');
+    const { since, until } = periodOf(flags);
+    const period = { since: since?.millis, until: until?.millis };
     const format = this.requireFormat();
-    const logs = await this.#readLogs(flags.log, since?.millis);
+    const logs = await this.#readLogs(flags.log, period);
+    const { prometheusSource } = await import('../cli/doctor/prometheus-source.js');
+    const pastOf = async (session?: Session): Promise<Past> => ({
+      logs,
+      prometheus: await prometheusSource(
+        this.parsedArguments,
+        session?.context,
+        period,
+        this.terminal,
+      ),
+    });
+    const namesPast = logs !== undefined || flags.prometheus !== '';
     const namesSource =
       names.length > 0 || ['context', ...CONNECTION_FLAGS].some((name) => input.given.has(name));
-    if (logs !== undefined && !namesSource) return this.#serveLogs(input, logs);
+    if (namesPast && !namesSource) return this.#servePast(input, await pastOf());
     const changes = since ? `#/changes?from=${new Date(since.millis).toISOString()}` : '';
-    const view = logs === undefined ? changes : '#/health';
+    const view = namesPast ? '#/health' : changes;
     const { terminal } = this;
     const state = chosenState(flags);
     if (names.length > 1 && !isLatest(state))
@@ -136,12 +153,13 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
                 ),
               ),
             };
+      const past = await pastOf(session);
       await withSource(await connectedRequest(this.readerOf(own), asked), (opened) =>
         this.#serve({ ...input, positionals, ...named }, session, opened, {
           notices,
           key,
           view,
-          logs,
+          past,
         }),
       );
     });
@@ -155,12 +173,12 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       notices,
       key,
       view,
-      logs,
+      past,
     }: {
       readonly notices: readonly string[];
       readonly key: string;
       readonly view: string;
-      readonly logs: ShownLogs | undefined;
+      readonly past: Past;
     },
   ) {
     const { flags, positionals } = input;
@@ -195,35 +213,42 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
         return timeline === undefined ? source.timelineFlags : [`--timeline=${timeline}`];
       }),
       examine: () =>
-        this.#examine(input, session, { kind, opened, endpoints, logs }, progress.update),
+        this.#examine(input, session, { kind, opened, endpoints, past }, progress.update),
       failureOf: describe,
     });
     const server = await servePage({ port: Number(flags.port), routes, failureOf: describe });
     await this.#serveUntilInterrupted(server, view, keys.name);
   }
 
-  async #readLogs(paths: readonly string[], since?: number): Promise<ShownLogs | undefined> {
+  async #readLogs(paths: readonly string[], period: TimeRange): Promise<ShownLogs | undefined> {
     if (paths.length === 0) return undefined;
     const { readShownLogs } = await import('../cli/ui/server-logs.js');
     const { terminal } = this;
     return withProgress(terminal, this.requireFormat(), 'reading the server logs', (onProgress) =>
-      readShownLogs({ paths, period: { since }, stdin: terminal.stdin, onProgress }),
+      readShownLogs({ paths, period, stdin: terminal.stdin, onProgress }),
     );
   }
 
   /** Serves a page that has only the view Health. */
-  async #serveLogs({ flags }: Input, logs: ShownLogs): Promise<void> {
-    if (!logs.logs?.length) throw new CommandFailure(ExitCode.Error, logs.omissions.join('; '));
+  async #servePast({ flags }: Input, past: Past): Promise<void> {
     const { servePage } = await import('../cli/ui/page-server.js');
     const { routesOfLogs } = await import('../cli/ui/routes.js');
     const { healthOfFacts } = await import('../cli/ui/health.js');
-    const { withLogs } = await import('../cli/ui/server-logs.js');
+    const { withPast } = await import('../cli/ui/server-logs.js');
+    const first = await withPast(past);
+    if (!first.logs?.length && !first.history && !first.savedMetrics)
+      throw new CommandFailure(ExitCode.Error, first.omissions.map(shownText).join('\n'));
+    // The page's first request need not wait for the same queries again.
+    const unshown = past.prometheus ? [first] : [];
+    const name = [...flags.log, past.prometheus?.url ?? []].flat().join(', ');
     const server = await servePage({
       port: Number(flags.port),
-      routes: routesOfLogs(flags.log.join(', '), async () => healthOfFacts(withLogs(logs))),
+      routes: routesOfLogs(name, async () =>
+        healthOfFacts(unshown.pop() ?? (await withPast(past))),
+      ),
       failureOf: async (error) => ({ message: errorMessage(error) }),
     });
-    await this.#serveUntilInterrupted(server, '', 'the server logs');
+    await this.#serveUntilInterrupted(server, '', past.logs ? 'the server logs' : 'the metrics');
   }
 
   async #serveUntilInterrupted(server: PageServer, view: string, name: string): Promise<void> {
@@ -294,15 +319,16 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
   async #examine(
     { flags, given }: Input,
     session: Session,
-    { kind, opened, endpoints, logs }: Examined,
+    { kind, opened, endpoints, past }: Examined,
     onProgress: Progress,
   ): Promise<Health> {
     const { healthOfFacts, healthOfFile, joinedHealth } = await import('../cli/ui/health.js');
-    const { withLogs } = await import('../cli/ui/server-logs.js');
+    const { withPast } = await import('../cli/ui/server-logs.js');
     const path = kind === 'cluster' ? undefined : await opened.path();
     if (path !== undefined && kind !== 'directory') {
       const ofFile = await healthOfFile(path, onProgress);
-      return logs === undefined ? ofFile : joinedHealth(ofFile, healthOfFacts(withLogs(logs)));
+      if (past.logs === undefined && flags.prometheus === '') return ofFile;
+      return joinedHealth(ofFile, healthOfFacts(await withPast(past)));
     }
     const { examine } = await import('../tools/doctor/collect/examine.js');
     const { examineDirectory } = await import('../tools/doctor/collect/examine-directory.js');
@@ -326,10 +352,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
         },
       });
       const { notes: backups, resets } = await contextBackups(session, facts);
-      const health = healthOfFacts({
-        ...(logs === undefined ? facts : withLogs(logs, facts)),
-        resets,
-      });
+      const health = healthOfFacts({ ...(await withPast(past, facts)), resets });
       return backups.length === 0 ? health : { ...health, backups };
     } finally {
       own.close();
@@ -338,7 +361,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
 }
 
 interface Examined {
-  readonly logs: ShownLogs | undefined;
+  readonly past: Past;
   readonly kind: Overview['kind'];
   readonly opened: Source;
   readonly endpoints: readonly string[];

@@ -67,7 +67,7 @@ interface Targets {
    * not ask whatever happens to run at the default endpoint.
    */
   readonly usesSessionEndpoints: boolean;
-  /** Whether the command line names server logs, perhaps with settings, but no cluster or directory. */
+  /** Whether the command line names logs or metrics, and perhaps settings, but no cluster or directory. */
   readonly hasOnlyLogs: boolean;
 }
 
@@ -101,7 +101,7 @@ export async function targetsOf({
   const namesCluster = CLUSTER_FLAGS.some((name) => given.has(name));
   const usesSessionEndpoints = positionals.length === 0 || namesCluster || given.has('settings');
   const hasOnlyLogs =
-    (given.has('log') || logArguments.length > 0) &&
+    (given.has('log') || given.has('prometheus') || logArguments.length > 0) &&
     positionals.length === 0 &&
     !namesCluster &&
     !given.has('discovery-srv');
@@ -112,14 +112,15 @@ export async function targetsOf({
 export async function endpointsOf(
   targets: Targets,
   ofSession: readonly string[],
-  { logs = [], settings, omissions }: ExaminedStart,
+  { logs, settings, omissions }: ExaminedStart,
   access: ClusterAccess,
 ): Promise<readonly string[]> {
   const { DEFAULT_ENDPOINT, isOutOfReach } = await import('../../tools/doctor/own-connection.js');
   // A pod's address is silent outside of its cluster, which says nothing about the member.
-  const reliesOnLogs = settings.every((each) => logs.length > 0 && isOutOfReach(each));
+  const reliesOnLogs = settings.every((each) => logs?.length && isOutOfReach(each));
   if (!targets.hasOnlyLogs || !reliesOnLogs)
     return [...targets.endpoints, ...(targets.usesSessionEndpoints ? ofSession : [])];
+  if (logs === undefined) return [];
   const { endpointsOfLogs } = await import('../../tools/doctor/collect/endpoints-of-logs.js');
   const isDefault =
     (settings.length > 0 || ofSession.join() === DEFAULT_ENDPOINT) &&
@@ -172,7 +173,7 @@ export async function readStart(
   const log = [...logArguments, ...mixedArchives, ...flags.log];
   const hasOtherInput =
     positionals.length + log.length > 0 ||
-    ['endpoints', 'context', 'kubeadm', 'static-pod'].some((name) => given.has(name));
+    [...CLUSTER_FLAGS, 'prometheus'].some((name) => given.has(name));
   const refusal = written.length === 0 ? unread[0] : undefined;
   if (refusal !== undefined && !hasOtherInput) throw refusal;
   const start = await withProgress(terminal, format, 'reading the server logs', (onProgress) =>

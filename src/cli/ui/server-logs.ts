@@ -6,6 +6,7 @@ import {
 } from '../../tools/doctor/collect/examine-logs.js';
 import { Omissions } from '../../tools/doctor/collect/omissions.js';
 import type { Facts } from '../../tools/doctor/facts.js';
+import { type PrometheusSource, withHistory } from '../../tools/doctor/prometheus/history.js';
 
 /** The server logs of `ui --log`. They are read once, since one of them may be a pipe. */
 export interface ShownLogs extends ExaminedLogs {
@@ -22,7 +23,17 @@ export async function readShownLogs(inputs: LogInputs): Promise<ShownLogs> {
   };
 }
 
-/** Adds the logs to the facts of an examination or, without those, to empty ones. */
+/** What the view Health knows of the past. Prometheus is asked anew for each examination. */
+export interface Past {
+  readonly logs: ShownLogs | undefined;
+  readonly prometheus: PrometheusSource | undefined;
+}
+
+/** Adds the past to the facts of an examination or, without those, to empty ones. */
+export function withPast({ logs, prometheus }: Past, present = noFacts()): Promise<Facts> {
+  return withHistory(logs === undefined ? present : withLogs(logs, present), prometheus);
+}
+
 export function withLogs(
   { logs, logIntake, slowness, omissions, failures }: ShownLogs,
   facts: Facts = noFacts(),

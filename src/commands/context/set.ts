@@ -1,11 +1,19 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { prometheusFlags } from '../../cli/doctor/prometheus-flags.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { requireAtMostOne } from '../../cli/frame/args/time-flags.js';
 import { BaseCommand } from '../../cli/frame/bases/base-command.js';
 import type { ProgramName } from '../../cli/frame/catalog/programs.js';
-import { contextChanges } from '../../cli/frame/connection/context-changes.js';
-import { BACKUPS, ContextsFile, READ_ONLY } from '../../cli/frame/connection/contexts-file.js';
+import { contextChanges, outdatedPrometheus } from '../../cli/frame/connection/context-changes.js';
+import {
+  BACKUPS,
+  ContextsFile,
+  PROMETHEUS_CREDENTIALS,
+  READ_ONLY,
+} from '../../cli/frame/connection/contexts-file.js';
 import { LOCATIONS } from '../../cli/sources/source-flags.js';
+import { parseSelector } from '../../tools/doctor/prometheus/selector.js';
 
 const pathFlag = (description: string) =>
   valueFlag('string', '', description, { mayBeEmpty: true });
@@ -31,6 +39,7 @@ const FLAGS = {
   'encryption-provider-config': pathFlag(
     "the API server's EncryptionConfiguration, to decrypt Kubernetes values",
   ),
+  ...prometheusFlags(true),
 };
 
 /**
@@ -59,7 +68,12 @@ export default class ContextSet extends BaseCommand<typeof FLAGS> {
     const { flags: values, given } = this.parsedArguments;
     const file = new ContextsFile({ values, given }, this.terminal.environment);
     const changes = contextChanges(this.parsedArguments, Object.keys(FLAGS), this.terminal);
-    await file.change(name, changes);
+    requireAtMostOne(new Set(PROMETHEUS_CREDENTIALS.filter((each) => changes[each])), [
+      ...PROMETHEUS_CREDENTIALS,
+    ]);
+    parseSelector(input.flags['prometheus-selector']);
+    const outdated = outdatedPrometheus((await file.all()).get(name), changes);
+    await file.change(name, { ...outdated, ...changes });
     await this.write(`Context ${name} saved in ${file.path}\n`);
   }
 }

@@ -26,6 +26,6 @@ export function withoutPassword(name: string, value: string): string {
   return /user$/i.test(name) ? value.replace(/:.*/s, ':***') : withoutLogins(value);
 }
 
-function withoutLogins(text: string): string {
-  return text.replace(/:\/\/[^@/\s]*@/g, '://***@');
+export function withoutLogins(text: string): string {
+  return text.replace(/:\/\/[^/\s]*@/g, '://***@');
 }

@@ -13,6 +13,7 @@ import {
   type Context,
   IN_HOME,
   isPath,
+  PROMETHEUS_CREDENTIALS,
 } from './contexts-file.js';
 
 /** The path that a shell passes for `<(command)`. It is valid only while this process runs. */
@@ -58,6 +59,17 @@ export function contextChanges(
 function outdatedSettings(given: ReadonlySet<string>): string[] {
   const hasNewAddress = ADDRESS_SETTINGS.some((setting) => given.has(setting));
   return [...(given.has('user') ? ['password'] : []), ...(hasNewAddress ? ADDRESS_SETTINGS : [])];
+}
+
+/** Returns the changes that remove a credential of Prometheus, if its URL or its kind is replaced. */
+export function outdatedPrometheus(
+  stored: Context | undefined,
+  changes: Partial<Context>,
+): Partial<Context> {
+  const hasMoved =
+    stored?.prometheus && 'prometheus' in changes && changes.prometheus !== stored.prometheus;
+  if (!hasMoved && !PROMETHEUS_CREDENTIALS.some((setting) => changes[setting])) return {};
+  return Object.fromEntries(PROMETHEUS_CREDENTIALS.map((setting) => [setting, undefined]));
 }
 
 /** Returns undefined for an empty value, which removes the setting. */

@@ -36,6 +36,7 @@ import type { Terminal } from '../terminal/terminal.js';
 export const CONTEXT_SETTINGS = [...CONNECTION_FLAGS, 'password'] as const;
 /** The alternative ways to say where a cluster is. Each context needs one of them. */
 export const ADDRESS_SETTINGS = ['endpoints', 'discovery-srv', 'kubeadm', 'static-pod'] as const;
+export const PROMETHEUS_CREDENTIALS = ['prometheus-token-file', 'prometheus-login-file'] as const;
 /** Settings that name a file or a directory, and are not global flags. */
 const FILE_SETTINGS = [
   'identity',
@@ -44,6 +45,8 @@ const FILE_SETTINGS = [
   'wal-dir',
   'kubeconfig',
   'encryption-provider-config',
+  'prometheus-cacert',
+  ...PROMETHEUS_CREDENTIALS,
 ] as const;
 const PATH_SETTINGS: readonly string[] = ['cacert', 'cert', 'key', 'static-pod', ...FILE_SETTINGS];
 /** Matches a path that begins with `~/`. It is stored like that, and expanded when it is read. */
@@ -55,6 +58,8 @@ export const READ_ONLY = 'read-only';
 const OWN_KINDS = new Map<string, keyof typeof KINDS>([
   [READ_ONLY, 'bool'],
   [BACKUPS, 'locations'],
+  ['prometheus', 'string'],
+  ['prometheus-selector', 'string'],
   ...FILE_SETTINGS.map((setting) => [setting, 'string'] as const),
 ]);
 const LOCK_ATTEMPTS = 600;
@@ -221,6 +226,13 @@ export class ContextsFile {
     }
     const parsed = parsedValue(kind, value);
     if (parsed === undefined) throw this.#invalid(`${setting} of "${name}" must be ${KINDS[kind]}`);
+    // `context list` prints the URL.
+    if (setting === 'prometheus' && !isPublicUrl(String(parsed))) {
+      throw this.#invalid(
+        `prometheus of "${name}" must be an HTTP or HTTPS URL without a login or a query`,
+        `credentials belong in ${PROMETHEUS_CREDENTIALS.join(' or ')}`,
+      );
+    }
     if (setting === BACKUPS && typeof parsed === 'object')
       return parsed.map((each) => (each.includes('://') ? each : this.#pathOf(each)));
     return isPath(setting, parsed) ? this.#pathOf(String(parsed)) : parsed;
@@ -295,6 +307,10 @@ function parsedValue(kind: keyof typeof KINDS, value: PlainValue): Context[strin
     case 'bool':
       return typeof value === 'string' ? parsedBoolean(value) : undefined;
   }
+}
+
+function isPublicUrl(text: string): boolean {
+  return /^https?:\/\/[^@?#]+$/i.test(text) && URL.canParse(text);
 }
 
 function parsedLocations(items: readonly PlainValue[]): string[] | undefined {

@@ -1,0 +1,183 @@
+/** Reads the history of one cluster's metrics from Prometheus. */
+
+import { shellWord } from '../../../base/shell-word.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { Omissions } from '../collect/omissions.js';
+import type { Facts } from '../facts.js';
+import { timeText } from '../log-state.js';
+import { READING_NAMES } from '../series/readings.js';
+import type { MetricsHistory } from '../series/series.js';
+import type { TimeRange } from '../slowness-facts.js';
+import { type Grid, type PrometheusAccess, PrometheusApi } from './api.js';
+import { briefMillis, type OnOmission, omitUncovered, readFinalPeers } from './coverage.js';
+import {
+  byMember,
+  findClusters,
+  HAS_LEADER,
+  namesOf,
+  scopeOf,
+  type Track,
+  targetOf,
+} from './discovery.js';
+import { readMembers } from './member-series.js';
+import { matchersFor } from './selector.js';
+
+const MINUTE_MILLIS = 60_000;
+const DEFAULT_PERIOD_MILLIS = 24 * 60 * MINUTE_MILLIS;
+/** An incident at the start of the period is compared with this time before it. */
+const BASELINE_MILLIS = 60 * MINUTE_MILLIS;
+/** Prometheus refuses more than 11,000. This allows a week in steps of a minute. */
+const MAX_POINTS = 10_500;
+/** Discovery covers all clusters, so it is coarse. */
+const DISCOVERY_POINTS = 100;
+/** Prometheus forgets a sample after this time, so no scrape interval is longer. */
+const MAX_INTERVAL_MILLIS = 5 * MINUTE_MILLIS;
+/** Intervals are rounded to this, which removes the jitter of scrapes. */
+const INTERVAL_UNIT_MILLIS = 50;
+const MAX_LISTED_CLUSTERS = 20;
+const MAX_LISTED_WARNINGS = 3;
+/** For any period: five for discovery, three for the times of scrapes, and one for the peers. */
+export const MAX_QUERIES = READING_NAMES.length + 9;
+
+export interface PrometheusSource {
+  /** Has no credential. */
+  readonly url: string;
+  readonly selector: readonly string[];
+  readonly period: TimeRange;
+  /** Reads the files of the credentials. @throws ToolError */
+  access(): Promise<PrometheusAccess>;
+}
+
+/**
+ * Adds the history to what the other sources have shown, whose members choose the cluster. Whatever
+ * fails becomes an omission, so that the rest of the examination still counts.
+ */
+export async function withHistory(
+  facts: Facts,
+  source: PrometheusSource | undefined,
+): Promise<Facts> {
+  if (source === undefined) return facts;
+  const omissions = new Omissions();
+  return {
+    ...facts,
+    history: await readHistory(source, facts, omissions),
+    period: source.period,
+    omissions: [...facts.omissions, ...omissions.all],
+    failures: [...(facts.failures ?? []), ...omissions.failures],
+  };
+}
+
+async function readHistory(
+  source: PrometheusSource,
+  facts: Facts,
+  omissions: Omissions,
+): Promise<MetricsHistory | undefined> {
+  const omit: OnOmission = (text, isFailure) =>
+    omissions.add(`Prometheus at ${source.url}: ${text}`, isFailure);
+  let api: PrometheusApi | undefined;
+  try {
+    api = new PrometheusApi(await source.access());
+    const end = Math.min(source.period.until ?? facts.atMillis, facts.atMillis);
+    const start = source.period.since ?? end - DEFAULT_PERIOD_MILLIS;
+    if (start >= end) throw new ToolError('failed', 'the period is empty, or in the future');
+    const step = 1000 * Math.ceil((end - start) / DISCOVERY_POINTS / 1000);
+    const coarse = { start: end - step * Math.floor((end - start) / step), end, step };
+    const clusters = await findClusters(api, coarse, source.selector);
+    if (clusters.length === 0) {
+      const series = `${HAS_LEADER}{${source.selector}}`.replace(/\{\}$/, '');
+      omit(`it has no series ${series} from ${timeText(start)} to ${timeText(end)}`, true);
+      return undefined;
+    }
+    const [tracks, ...others] = clusters.filter((cluster) => mayBeOf(facts, cluster));
+    if (tracks && others.length === 0) {
+      const selector = selectorOf(tracks, clusters, source);
+      return await readCluster(api, tracks, { ...coarse, start }, { ...source, selector }, omit);
+    }
+    omit(
+      tracks
+        ? `it has ${clusters.length} clusters; choose one`
+        : 'none of its clusters has a member that the other sources name',
+      true,
+    );
+    for (const text of choicesOf(clusters, source)) omissions.add(text, true);
+  } catch (error) {
+    if (!(error instanceof ToolError)) throw error;
+    omit(error.message, true);
+  } finally {
+    for (const warning of [...(api?.warnings ?? [])].slice(0, MAX_LISTED_WARNINGS))
+      omit(`it warns: ${warning}`, true);
+  }
+  return undefined;
+}
+
+function mayBeOf({ members, logs = [] }: Facts, cluster: readonly Track[]): boolean {
+  const ids = [...members.map(({ id }) => id), ...logs.flatMap(({ memberId }) => memberId ?? [])];
+  const own = cluster.flatMap(({ memberId, peers }) =>
+    memberId ? [memberId, ...peers.keys()] : [],
+  );
+  return ids.length === 0 || own.length === 0 || ids.some((id) => own.includes(id));
+}
+
+function selectorOf(own: Track[], all: readonly Track[][], source: PrometheusSource): string[] {
+  return [...source.selector, ...matchersFor(own, all.filter((each) => each !== own).flat())];
+}
+
+function choicesOf(clusters: readonly Track[][], source: PrometheusSource): string[] {
+  const lines = clusters.slice(0, MAX_LISTED_CLUSTERS).map((tracks) => {
+    const matchers = selectorOf(tracks, clusters, source).join();
+    const flag = matchers === '' ? '' : `: --prometheus-selector=${shellWord(matchers)}`;
+    return `the cluster of ${namesOf(byMember(tracks)).sort().join(', ')}${flag}`;
+  });
+  const more = clusters.length - lines.length;
+  return [...lines.sort(), ...(more > 0 ? [`and ${more} more`] : [])];
+}
+
+/** @param period has the step of the discovery */
+async function readCluster(
+  api: PrometheusApi,
+  tracks: readonly Track[],
+  period: Grid,
+  { selector, period: { since } }: PrometheusSource,
+  omit: OnOmission,
+): Promise<MetricsHistory> {
+  const scope = scopeOf(tracks, selector);
+  // The points are spent on the time that has samples, which may be far shorter than the period.
+  const seen = [...new Set(tracks.flatMap(({ times }) => times))];
+  const from = Math.max(period.start, Math.min(...seen) - period.step) - BASELINE_MILLIS;
+  // One more step, because caches in front of Prometheus round the times of a query down.
+  const end = Math.min(period.end, Math.max(...seen) + period.step);
+  const window = (2 * (period.step + MAX_INTERVAL_MILLIS)) / 1000;
+  const intervals = (await api.at(end, `${HAS_LEADER}{${scope}}[${window}s]`))
+    .filter((row) => tracks.some(({ target }) => target === targetOf(row)))
+    .flatMap(({ times }) => usualInterval(times) ?? []);
+  const shortest = Math.min(MINUTE_MILLIS, ...intervals);
+  const step = shortest * Math.ceil((end - from) / MAX_POINTS / shortest);
+  const members = await readMembers({
+    api,
+    grid: { start: end - step * Math.ceil((end - from) / step), end, step },
+    tracks,
+    scope,
+    intervalMillis: Math.max(shortest, ...intervals),
+    onFailure: (reason) => omit(reason, true),
+  });
+  const first = Math.min(...members.map(({ times }) => times[0] ?? end));
+  const usual = Math.max(...members.map(({ times }) => usualInterval(times) ?? 0));
+  const history = {
+    start: Math.max(period.start, first),
+    end: period.end,
+    // A member that seldom answers must not pass for one that is seldom scraped.
+    stepMillis: Math.max(step, Math.min(usual, MAX_INTERVAL_MILLIS)),
+    members,
+  };
+  // Only a period that the user has chosen must be covered.
+  if (first - period.start > briefMillis({ ...history, start: period.start }))
+    omit(`its series begin only at ${timeText(first)}`, since !== undefined);
+  omitUncovered(history, tracks, await readFinalPeers(api, history, tracks, scope), omit);
+  return { ...history, members: members.filter(({ times }) => times.length > 0) };
+}
+
+function usualInterval(times: readonly number[]): number | undefined {
+  const intervals = times.slice(1).map((time, at) => time - (times[at] ?? time));
+  const median = intervals.sort((a, b) => a - b)[(intervals.length - 1) >> 1];
+  return median && INTERVAL_UNIT_MILLIS * Math.max(1, Math.round(median / INTERVAL_UNIT_MILLIS));
+}

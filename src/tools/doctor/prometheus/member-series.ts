@@ -1,0 +1,141 @@
+/**
+ * Reads the series of one cluster. A range query repeats the last sample at each step, so the true
+ * time of each sample is read too. The values are raw, because `rate()` blurs a short incident.
+ */
+
+import { ToolError } from '../../../base/tool-error.js';
+import { READING_NAMES, READINGS, type Reading } from '../series/readings.js';
+import type { MemberSeries, Series } from '../series/series.js';
+import type { Grid, PrometheusApi, Row } from './api.js';
+import { byMember, HAS_LEADER, namesOf, SERVER_ID, type Track, targetOf } from './discovery.js';
+import { labelName, labelNames, oneOf } from './selector.js';
+
+/** Prometheus computes one reply while another is parsed. More would burden a shared server. */
+const PARALLEL_QUERIES = 2;
+/** After these, the server is taken to be down, since each further query might wait in vain. */
+const MAX_FAILED_QUERIES = 3;
+/** A sample that is older than this many scrape intervals shows that a scrape was missed. */
+const STALE_INTERVALS = 1.5;
+
+export interface SeriesRequest {
+  readonly api: PrometheusApi;
+  readonly grid: Grid;
+  readonly tracks: readonly Track[];
+  readonly scope: readonly string[];
+  /** The longest scrape interval of the tracks. */
+  readonly intervalMillis: number;
+  readonly onFailure: (reason: string) => void;
+}
+
+/** The values of a row by the number of their step. It takes no memory before or after them. */
+class Column {
+  readonly count: number;
+  readonly #first: number;
+  readonly #values: Float64Array;
+
+  constructor({ times, values }: Row, { start, end, step }: Grid) {
+    const numberOf = (time = start) => Math.round((Math.min(time, end) - start) / step);
+    this.count = times.length;
+    this.#first = Math.max(0, numberOf(times[0]));
+    this.#values = new Float64Array(Math.max(0, numberOf(times.at(-1)) - this.#first + 1));
+    this.#values.fill(Number.NaN);
+    values.forEach((value, at) => {
+      this.#values[numberOf(times[at]) - this.#first] = value;
+    });
+  }
+
+  at(number: number): number | null {
+    const value = this.#values[number - this.#first] ?? Number.NaN;
+    return Number.isFinite(value) ? value : null;
+  }
+}
+
+type Columns = Map<Reading, Column>;
+
+interface ReadTrack {
+  readonly columns: Columns;
+  /** The times of its samples in seconds, as they were before and after the values were read. */
+  readonly before: Column;
+  readonly after: Column | undefined;
+}
+
+/** Makes one query for each reading, and two more. @throws ToolError */
+export async function readMembers(request: SeriesRequest): Promise<MemberSeries[]> {
+  const [early, values, late] = [
+    await readScrapeTimes(request),
+    await readValues(request),
+    await readScrapeTimes(request),
+  ];
+  const members = byMember(request.tracks);
+  const names = namesOf(members);
+  const series = members.map((tracks, at) => {
+    const read = tracks.flatMap(({ target, serverId = '' }) => {
+      const [before, after] = [early, late].map((times) => times.get(target + serverId));
+      const columns = values.get(target);
+      return before && columns ? { columns, before, after } : [];
+    });
+    const memberId = tracks.find((track) => track.memberId)?.memberId;
+    return { name: names[at] ?? '', memberId, ...joined(read, request) };
+  });
+  return series.sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+async function readScrapeTimes({ api, grid, scope }: SeriesRequest): Promise<Map<string, Column>> {
+  const rows = await api.over(
+    grid,
+    `timestamp(${SERVER_ID}{${scope}}) or ignoring(server_id) timestamp(${HAS_LEADER}{${scope}})`,
+  );
+  return new Map(
+    rows.map((row) => [targetOf(row) + (row.labels.server_id ?? ''), new Column(row, grid)]),
+  );
+}
+
+/** Returns the columns of each target. The rows of other targets are dropped. */
+async function readValues(request: SeriesRequest): Promise<Map<string, Columns>> {
+  const { api, grid, tracks, scope, onFailure } = request;
+  const columns = new Map<string, Columns>(tracks.map(({ target }) => [target, new Map()]));
+  const kept = labelNames(tracks).map(labelName);
+  const waiting = READING_NAMES.values();
+  let failed = 0;
+  const work = async (): Promise<void> => {
+    for (const reading of waiting) {
+      if (failed >= MAX_FAILED_QUERIES) return;
+      const { metric, labels } = READINGS[reading];
+      const own = Object.entries(labels).map(([name, values]) => oneOf(name, values));
+      try {
+        const rows = await api.over(grid, `sum by(${kept}) (${metric}{${[...scope, ...own]}})`);
+        for (const row of rows) columns.get(targetOf(row))?.set(reading, new Column(row, grid));
+      } catch (error) {
+        if (!(error instanceof ToolError)) throw error;
+        failed++;
+        onFailure(`the query for ${metric} failed: ${error.message}`);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: PARALLEL_QUERIES }, work));
+  if (failed >= MAX_FAILED_QUERIES) throw new ToolError('failed', 'too many queries failed');
+  return columns;
+}
+
+/** Takes each point from the most complete track that was scraped then. */
+function joined(tracks: ReadTrack[], { grid, intervalMillis }: SeriesRequest): Series {
+  tracks.sort((a, b) => b.columns.size - a.columns.size || b.before.count - a.before.count);
+  const points: { time: number; number: number; columns: Columns }[] = [];
+  for (let number = 0; grid.start + number * grid.step <= grid.end; number++) {
+    const scrapes = tracks.flatMap(({ before, after, columns }) => {
+      const seconds = before.at(number);
+      // If a scrape arrived between the queries, the values may be of either.
+      if (seconds === null || seconds !== after?.at(number)) return [];
+      return { time: Math.round(1000 * seconds), number, columns };
+    });
+    const staleBefore = grid.start + number * grid.step - STALE_INTERVALS * intervalMillis;
+    const fresh = scrapes.find(({ time }) => time >= staleBefore) ?? scrapes[0];
+    if (fresh && fresh.time > (points.at(-1)?.time ?? 0)) points.push(fresh);
+  }
+  const readings: Partial<Record<Reading, (number | null)[]>> = {};
+  for (const reading of READING_NAMES) {
+    const values = points.map(({ columns, number }) => columns.get(reading)?.at(number) ?? null);
+    if (values.some((value) => value !== null)) readings[reading] = values;
+  }
+  return { times: points.map(({ time }) => time), readings };
+}
