@@ -18,11 +18,12 @@ const MILLIS =
     ? { scrape: 3000, calmBefore: 12_000, calmAfter: 8000 }
     : { scrape: 1000, calmBefore: 4000, calmAfter: 5000 };
 
-async function look({ site }: Stage): Promise<Look> {
+async function look({ site, login }: Stage): Promise<Look> {
   const readAt = Date.now();
   const logs = site.machines.map(({ name, logFile }) => [name, readFileSync(logFile, 'utf8')]);
   const bundle = join(site.root, `bundle-${readAt}.json`);
   const argv = ['doctor', `--endpoints=${site.endpoints}`, `--bundle=${bundle}`, '--key-names'];
+  if (login !== undefined) argv.push(`--user=${login.user}:${login.password}`);
   const { exitCode, stderr } = await runBinary('etcdkit', argv);
   expect([0, 1], stderr).toContain(exitCode);
   const { facts } = JSON.parse(readFileSync(bundle, 'utf8'));
