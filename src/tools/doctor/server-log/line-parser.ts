@@ -13,8 +13,11 @@ import { bounded, MAX_LINE_CHARACTERS } from './lines.js';
 import { parseLogTime } from './log-time.js';
 import { ParsedRecord } from './parsed-record.js';
 
-/** In a text, this begins another line: the line end was lost in a crash or in pasting. */
-const NEXT_ZAP_LINE = /(?<!": ?)\{"level":"/g;
+/**
+ * In a text, this begins another line: the line end was lost in a crash or in pasting. After a key
+ * it is a nested object, unless the key is in the head of etcd's own line.
+ */
+const NEXT_ZAP_LINE = /(?<!(?<!"(?:level|ts|caller)|\.go:\d+","msg)": ?)\{"level":"/g;
 /** A JSON line that a terminal or `jq` has spread over more lines than this is not joined. */
 const MAX_CONTINUATION_LINES = 100;
 /** A log store's entry may hold one of Docker, which holds the line. */
