@@ -29,7 +29,8 @@ export function healthOfFacts(facts: Facts): Health {
   const incidents = incidentsForPage(facts, findings);
   const { remarks } = summaryOf(facts, findings, 0);
   const isWell = findings.length + incidents.length === 0;
-  const pastOnly = findings.length === 0 ? ['The incidents below are over.'] : [];
+  const areOver = findings.length === 0 && incidents.every(({ state }) => state === 'over');
+  const pastOnly = areOver ? ['The incidents below are over.'] : [];
   return {
     incidents,
     slowRequests: slowRequestsForPage(facts),

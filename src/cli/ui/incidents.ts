@@ -1,7 +1,9 @@
 import type { Facts } from '../../tools/doctor/facts.js';
-import { byName, loggedName } from '../../tools/doctor/slowness/causes/scene.js';
-import { durationText, shapeText } from '../../tools/doctor/slowness/causes/wording.js';
-import { findingOf, shownIncidents } from '../../tools/doctor/slowness/summary.js';
+import type { Comparison } from '../../tools/doctor/incident.js';
+import { SIGNALS } from '../../tools/doctor/series/signals.js';
+import { durationText, shapeText, valueText } from '../../tools/doctor/slowness/causes/wording.js';
+import { lanesOf } from '../../tools/doctor/slowness/lanes.js';
+import { findingOf, normalTexts, shownIncidents } from '../../tools/doctor/slowness/summary.js';
 import type { MemberEvent } from '../../tools/doctor/slowness-facts.js';
 import type { Verdict } from '../../tools/doctor/verdict.js';
 import type { Mark, ShownIncident, SlowRequests } from './page/api.js';
@@ -17,7 +19,7 @@ const MARKS: Partial<Record<MemberEvent['kind'], Mark['kind']>> = {
 
 export function incidentsForPage(facts: Facts, verdicts: readonly Verdict[]): ShownIncident[] {
   return shownIncidents(facts, verdicts).map((incident) => {
-    const { start, end, isTimed, state } = incident;
+    const { start, end, isTimed, state, causes } = incident;
     const requests = incident.requests.map((shape) => ({
       description: shapeText(shape),
       isLarge: shape.isHeavy,
@@ -25,24 +27,51 @@ export function incidentsForPage(facts: Facts, verdicts: readonly Verdict[]): Sh
       total: durationText(shape.durations.total),
       longest: durationText(shape.durations.max),
     }));
-    return { ...findingOf(incident), start: Math.floor(start), end, isTimed, state, requests };
+    return {
+      ...findingOf(incident),
+      start: Math.floor(start),
+      end,
+      isTimed,
+      state,
+      requests,
+      causes,
+      effects: [...normalTexts(incident), ...incident.effects],
+      plot: plotOf(incident.comparison),
+    };
   });
 }
 
+function plotOf({ start, end, changes }: Comparison): ShownIncident['plot'] {
+  const rows = changes.map(({ signal, member, before, during, points }) => {
+    const { label, unit, group } = SIGNALS[signal];
+    return {
+      label,
+      member,
+      isSymptom: group === 'symptom',
+      before: before === undefined ? '' : valueText(before, unit),
+      during: valueText(during, unit),
+      peak: valueText(Math.max(0, ...points.map(Number)), unit),
+      points,
+    };
+  });
+  return { start, end, rows };
+}
+
 export function slowRequestsForPage(facts: Facts): SlowRequests | undefined {
-  if (facts.slowness === undefined) return undefined;
-  const { start, end, members, events } = facts.slowness;
-  if (start >= end) return undefined;
-  const lanes = members.map((log, at) => ({
-    name: loggedName(facts, log),
-    counts: log.slowRequests,
-    marks: events.flatMap((event) => {
+  const chart = lanesOf(facts);
+  if (chart === undefined) return undefined;
+  const { start, end } = chart;
+  const lanes = chart.lanes.map(({ track, counts }) => ({
+    name: track.name,
+    counts,
+    marks: (facts.slowness?.events ?? []).flatMap((event) => {
       const kind = MARKS[event.kind];
       // A member that has just started learns of the leader, which need not be a new one.
       const isNoChange = kind === 'election' && event.formerLeaderId === undefined;
-      if (event.member !== at || kind === undefined || isNoChange) return [];
+      if (event.member !== track.logAt || event.end < start || kind === undefined || isNoChange)
+        return [];
       return { kind, time: Math.max(event.start, start) };
     }),
   }));
-  return { start, end, lanes: lanes.sort(byName) };
+  return { start, end, lanes };
 }

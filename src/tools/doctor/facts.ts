@@ -124,6 +124,8 @@ export interface ServerFacts {
    * members.
    */
   readonly isRepairing?: boolean;
+  /** Whether the server answered no call in time, although its metrics show that it has a leader. */
+  readonly isOverloaded?: boolean;
   readonly status: ServerStatus | undefined;
   /** Set in place of `status` if the server belongs to another cluster than the examined one. */
   readonly stranger?: Stranger | undefined;

@@ -16,7 +16,7 @@ export function nameOf({ name, id }: Pick<MemberFacts, 'name' | 'id'>): string {
  * Whether a server that does not answer may still be running: its port is open, or packets to it
  * are dropped.
  */
-export function isSilent({ failure }: ServerFacts): boolean {
+export function isSilent({ failure }: Pick<ServerFacts, 'failure'>): boolean {
   return failure?.layer === 'deadline' || failure?.problem === SILENCE;
 }
 
@@ -51,7 +51,7 @@ export function successorOf(
 export function isDown(facts: Facts, { id }: MemberFacts): boolean {
   const servers = answering(facts);
   if (servers.some(({ memberId }) => memberId === id)) return false;
-  if (facts.servers.some(({ memberId, isRepairing }) => isRepairing && memberId === id))
+  if (facts.servers.some((each) => (each.isRepairing || each.isOverloaded) && each.memberId === id))
     return false;
   const connections = servers.map(({ metrics }) =>
     total(metrics?.last ?? {}, 'etcd_network_active_peers', `Remote="${id}"`),

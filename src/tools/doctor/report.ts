@@ -15,6 +15,8 @@ import { coverageGaps, coverageJson, coverageText } from './log-coverage.js';
 import { answering, isReplaced, nameOf } from './member-state.js';
 import { platformOf } from './platform.js';
 import { startStep } from './settings-advice.js';
+import { durationText, namesText } from './slowness/causes/wording.js';
+import { measuredPeriodOf } from './slowness/lanes.js';
 import { withoutPrefixes } from './slowness-facts.js';
 import { subjectsOf } from './subjects.js';
 import type { Step, Verdict } from './verdict.js';
@@ -43,13 +45,20 @@ export function reportText(
     !verdicts.some(({ evidence }) => evidence.includes(text));
   const skipped = facts.logIntake?.skippedFiles ?? 0;
   const lines: Line[] = [
-    ...verdicts.flatMap((verdict, at) => [...verdictLines(verdict, at + 1), '']),
+    ...verdicts.flatMap((verdict, at) => [
+      ...verdictLines(verdict, at + 1, 'red', incidents?.tables.get(verdict)),
+      '',
+    ]),
     ...(incidents === undefined ? [] : incidentLines(incidents, verdicts.length)),
     ...(verdicts.length === 0
       ? [
           ...(incidents?.headline
             ? []
-            : [...healthyClusterLines(facts), ...healthyLogLines(facts)]),
+            : [
+                ...healthyClusterLines(facts),
+                ...healthyMetricsLines(facts),
+                ...healthyLogLines(facts),
+              ]),
           ...facts.directories.flatMap((directory) => healthyDirectoryLines(facts, directory)),
         ]
       : []),
@@ -88,23 +97,28 @@ function safe(line: string): string {
 
 /** Returns the chart and the past incidents, which are numbered after the verdicts. */
 function incidentLines(
-  { headline, bars, past }: IncidentSummary,
+  { headline, bars, past, tables }: IncidentSummary,
   verdicts: number,
 ): readonly Line[] {
   return [
     ...(headline === undefined ? [] : [headline, '']),
     ...(bars.length === 0 ? [] : [...bars.map((text): Line => ({ text, colour: 'cyan' })), '']),
-    ...past.flatMap((incident, at) => [...verdictLines(incident, verdicts + at + 1, 'yellow'), '']),
+    ...past.flatMap((incident, at) => [
+      ...verdictLines(incident, verdicts + at + 1, 'yellow', tables.get(incident)),
+      '',
+    ]),
   ];
 }
 
 function verdictLines(
   { title, evidence, next }: Verdict,
   number: number,
-  colour: 'red' | 'yellow' = 'red',
+  colour: 'red' | 'yellow',
+  table: readonly string[] = [],
 ): readonly Line[] {
   return [
     { text: `${number}. ${title}`, colour },
+    ...table.map((text): Line => ({ text, colour: 'cyan' })),
     ...evidence.map((text) => `   - ${text}`),
     ...next.flatMap(stepLines),
   ];
@@ -133,6 +147,24 @@ function healthyClusterLines(facts: Facts): readonly Line[] {
       colour: 'green',
     },
   ];
+}
+
+/** Says what the metrics cover. They are searched for slowness and a full database only. */
+function healthyMetricsLines(facts: Facts): readonly Line[] {
+  const { history, savedMetrics = [] } = facts;
+  const { start, end } = measuredPeriodOf(facts);
+  const texts: string[] = [];
+  if (history !== undefined && start < end) {
+    texts.push(
+      `No incident found in ${durationText(end - start)} of metrics of ${namesText(history.members)}, read every ${durationText(history.stepMillis)}.`,
+    );
+  }
+  if (savedMetrics.length > 0) {
+    texts.push(
+      `No slowness found in the saved metrics of ${namesText(savedMetrics)}. They are totals, in which a short incident does not show.`,
+    );
+  }
+  return texts.map((text) => ({ text, colour: 'green' }));
 }
 
 /** Says what the server logs cover, if they are all that was examined. */

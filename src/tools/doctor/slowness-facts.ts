@@ -3,6 +3,8 @@
  * requests. Times are in ms since 1970, and durations in ms.
  */
 
+import type { Series } from './series/series.js';
+
 /** How long the doctor's own requests to one member took. */
 export interface LatencyProbes {
   /** Requests that need neither the disk nor another member, but only a running process. */
@@ -41,8 +43,11 @@ export type Measure =
   | 'heartbeatGapWhileRunning'
   /** Confirmations of reads that the leader did not give in time. They have no duration. */
   | 'lateReadIndex'
-  /** Connections to peers that timed out, and messages that did not fit. No duration. */
-  | 'peerTimeout';
+  /** Connections to peers that timed out. The duration is the time since the one before. */
+  | 'peerTimeout'
+  /** Compactions during which a request was slow, and the slow time within them. */
+  | 'compaction'
+  | 'slowInCompaction';
 
 export type Operation = 'get' | 'list' | 'count' | 'write' | 'delete' | 'revoke' | 'authenticate';
 
@@ -61,7 +66,10 @@ export interface RequestShape {
   storeMillis: number;
   /** The sum of the sizes of the responses or, for writes, of the values. */
   bytes: number;
+  /** The most keys that one of them returned. */
   maxKeys: number;
+  /** The most keys in the range of one of them; 0 if that was not logged. */
+  rangeKeys: number;
   /** When the first and the last one ended. */
   first: number;
   last: number;
@@ -115,6 +123,8 @@ export interface Episode {
   /** The usual time without slow requests within it, if they came in bursts, and otherwise 0. */
   readonly lullMillis: number;
   readonly tallies: readonly (Tally & { readonly member: number })[];
+  /** What each log has counted before, during and after it, in the order of the members. */
+  readonly series?: readonly Series[];
   /** The events during it, and just before it. */
   readonly events: readonly MemberEvent[];
 }

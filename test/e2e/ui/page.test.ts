@@ -277,6 +277,25 @@ describe.skipIf(!hasChromium)('the page in Chromium', () => {
     expect(await page.evaluate(VIOLATIONS)).toEqual([]);
   });
 
+  it('zooms in on the chosen incident, and shows each of its causes', async () => {
+    const both = repeated(
+      9,
+      (at) => diskStall(7200 + 4 * at) + slowList(7200.5 + 4 * at) + slowList(7200.9 + 4 * at),
+    );
+    const log = line(0, 'saved snapshot') + diskStall(600) + both + line(80_000, 'saved snapshot');
+    const page = await open('', await uiForTest('--log', await logFile(log)));
+    await textOf(page, '.finding h3').toMatch(
+      /^Large unpaginated lists.*\nThe disk of cp1 stalled$/,
+    );
+    await textOf(page, '.signal-plot tbody').toMatch(/^mean latency if slow.*sent in slow lists/s);
+    const widthOf = async (selector: string) =>
+      (await page.locator(selector).first().boundingBox())?.width ?? 0;
+    expect(await widthOf('.shade')).toBeGreaterThan(10 * (await widthOf('.band')));
+    await page.locator('.incident').last().click();
+    await textOf(page, '#signals').toContain('incident 2');
+    await textOf(page, '.signal-plot tbody').not.toContain('lists');
+  });
+
   it('shows the changes that were made during an incident', async () => {
     await scene.client.put('/during/incident', '1');
     const file = await logFile(diskStall((Date.now() - MIDNIGHT) / 1000));

@@ -4,7 +4,7 @@ import { hasKubernetes } from '../../support/kubernetes-programs.js';
 import { hasPrometheus } from '../../support/prometheus.js';
 import { missingMinors } from '../../support/real-programs.js';
 import { IS_EXHAUSTIVE, SEED } from '../../support/scale.js';
-import { causesIn, FULL_VIEWS, wrongCertainties } from './judge.js';
+import { causesIn, FULL_VIEWS, wrongCauses } from './judge.js';
 import { play } from './play.js';
 import { HEALTHY_RUNS, INCIDENTS } from './table.js';
 
@@ -37,7 +37,7 @@ if (canStage && hasKubernetes && IS_EXHAUSTIVE) {
       it(`is sure of no wrong cause in ${scenario.name}`, async (context) => {
         const recording = await play(scenario, context);
         for (const [view, factsOf] of Object.entries(FULL_VIEWS)) {
-          expect(wrongCertainties(scenario, causesIn(factsOf(recording))), view).toEqual([]);
+          expect(wrongCauses(scenario, causesIn(factsOf(recording))), view).toEqual([]);
         }
       });
     }

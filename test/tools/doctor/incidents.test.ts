@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import Doctor from '../../../src/commands/doctor.js';
 import type { Incident } from '../../../src/tools/doctor/incident.js';
@@ -7,6 +8,7 @@ import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
 import { incidentsOf } from '../../../src/tools/doctor/slowness/incidents.js';
 import { recorded } from '../../interop/slowness/recordings.js';
 import { runCommand } from '../../support/run-command.js';
+import { SEED } from '../../support/scale.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { cluster, type ServerOptions, server } from './facts.js';
 import {
@@ -62,31 +64,80 @@ describe('an incident', () => {
         'request content': 'compare:<key:"/registry/secrets/a/b" >',
       },
     ],
-  ])('names expensive %s, and their client', (words, fields) => {
-    const call = { 'time spent': '1.2s', remote: '10.0.0.9:4000', ...fields };
-    const [incident] = incidentsIn(repeated(20, (at) => line(at, 'request stats', call)));
-    expect(incident?.causes[0].title).toContain(words);
-    expect(incident?.causes[0].evidence[0]).toContain('from 10.0.0.9:4000');
-  });
+  ])(
+    'names expensive %s and their client, unless they are too few for the delay',
+    (words, fields) => {
+      const call = { 'time spent': '1.2s', remote: '10.0.0.9:4000', ...fields };
+      const calls = (count: number) =>
+        repeated(count, (at) => line((20 * at) / count, 'request stats', call));
+      expect(titlesIn(calls(20))).toEqual([expect.stringMatching(/does not show why/)]);
+      const [incident] = incidentsIn(calls(200));
+      expect(incident?.causes[0].title).toContain(words);
+      expect(incident?.causes[0].evidence[0]).toContain('from 10.0.0.9:4000');
+    },
+  );
 
-  it.each([
-    [1100, /^A flood of writes of events/],
-    [20, /does not show why/],
-  ])('of %i slow writes in ten seconds is %s', (count, title) => {
+  it('does not blame writes for their number, since they pile up behind any stall', () => {
     const call = {
       'time spent': '1.2s',
       'response type': '/etcdserverpb.KV/Put',
       'request size': 500,
       'request content': 'key:"/registry/events/a/b" ',
     };
-    const log = repeated(count, (at) => line((10 * at) / count, 'request stats', call));
-    expect(titlesIn(log)).toEqual([expect.stringMatching(title)]);
+    const incidents = incidentsIn(repeated(1100, (at) => line(at / 110, 'request stats', call)));
+    expect(incidents).toMatchObject([{ causes: [{ confidence: 'unknown' }] }]);
+    expect(effectsOf(incidents)).toContain('writes of events');
+  });
+
+  it('lists the disk and the lease as candidates if only the end of a lease was slow', () => {
+    const revoke = { took: '2s', prefix: '', request: 'header:<ID:1 > lease_revoke:<id:7>' };
+    const [incident] = incidentsIn(line(9, 'apply request took too long', revoke));
+    expect(incident?.causes[0].evidence.join()).toMatch(/candidates: a slow disk.*a lease/);
   });
 
   it.each([
-    ['1ms', /visited very many keys/],
-    ['890ms', /does not show why/],
-  ])('of counts that wait %s for Raft is %s', (wait, title) => {
+    [4.3, /^Compaction slowed cp1/],
+    [100, /does not show why/],
+  ])(
+    'of brief spikes for a week, with compactions that end %d s into each, is %s',
+    (end, title) => {
+      const spike = (round: number) =>
+        repeated(6, (at) => slowGet(300 * round + 0.7 * (at + 1), '650ms')) +
+        line(300 * round + end, 'finished scheduled compaction', { took: '4.3s' });
+      expect(titlesIn(repeated(2016, spike))).toEqual([expect.stringMatching(title)]);
+    },
+  );
+
+  it('is never lost by adding slow requests', () => {
+    const kinds = [
+      (at: number, took: string) => slowGet(at, took),
+      (at: number, took: string) => line(at, 'trace[1] put', { duration: took }),
+      (at: number) => line(at, 'waiting for ReadIndex response took too long, retrying'),
+    ];
+    const burst = fc.record({
+      start: fc.integer({ min: 10, max: 4000 }),
+      count: fc.integer({ min: 1, max: 150 }),
+      gap: fc.constantFrom(0.005, 0.1, 1, 20, 400),
+      millis: fc.constantFrom(110, 300, 900, 1500),
+      kind: fc.constantFrom(...kinds),
+    });
+    const property = fc.property(fc.array(burst, { minLength: 2, maxLength: 4 }), (bursts) => {
+      const lines = bursts.map(({ start, count, gap, millis, kind }) =>
+        Array.from({ length: count }, (_, at) => kind(start + at * gap, `${millis}ms`)),
+      );
+      const [fewer, more] = [lines.slice(1), lines].map(
+        (each) => incidentsIn(each.flat().sort().join('')).length > 0,
+      );
+      return !fewer || more;
+    });
+    fc.assert(property, { seed: SEED, numRuns: 200 });
+  });
+
+  it.each([
+    [900_000, '1ms', /visited very many keys/],
+    [900_000, '890ms', /does not show why/],
+    [90, '1ms', /does not show why/],
+  ])('of counts of %i keys that wait %s for Raft is %s', (keys, wait, title) => {
     const read = {
       took: '900ms',
       prefix: 'read-only range ',
@@ -100,18 +151,30 @@ describe('an incident', () => {
         `trace[1] 'agreement among raft nodes before linearized reading'  (duration: ${wait})`,
       ],
     };
+    const call = {
+      'time spent': '900ms',
+      'response type': '/etcdserverpb.KV/Range',
+      'response count': keys,
+      'request content': read.request,
+    };
     const count = (at: number) =>
-      line(at, 'apply request took too long', read) + line(at, 'trace[1] range', trace);
+      line(at, 'apply request took too long', read) +
+      line(at, 'trace[1] range', trace) +
+      line(at, 'request stats', call);
     expect(titlesIn(repeated(10, count))).toEqual([expect.stringMatching(title)]);
   });
 
   it.each([
-    ['i/o timeout', /lost contact with peers/],
-    ['connection refused', /does not show why/],
-  ])('in which peers fail with %s is %s', (error, title) => {
+    [3, 'i/o timeout', 'slow-network'],
+    [2, 'i/o timeout', 'slow-requests'],
+    [3, 'connection refused', 'slow-requests'],
+  ])('in which %i members report %s about peers is %s', (members, error, id) => {
     const second = (at: number) =>
       slowGet(at, '900ms') + line(at, 'prober detected unhealthy status', { error });
-    expect(titlesIn(repeated(10, second))).toEqual([expect.stringMatching(title)]);
+    const logs = ['a', 'b', 'c'].slice(0, members).map((name) => [name, repeated(10, second)]);
+    expect(incidentsOf(factsOfLogs(Object.fromEntries(logs), 0))).toMatchObject([
+      { causes: [{ id }] },
+    ]);
   });
 
   it.each([
@@ -167,6 +230,12 @@ describe('an incident', () => {
   ])('has the schedule %s', (schedule, hours) => {
     const incidents = incidentsIn(hours.map((hour) => diskStall(hour * HOUR)).join(''));
     expect(/recurs (every.*?(hours?|day))/.exec(effectsOf(incidents))?.[1]).toBe(schedule);
+  });
+
+  it('that nothing explains points to the cause of the night before, and does not claim it', () => {
+    const incidents = incidentsIn(diskStall(2 * HOUR) + slowGet(26 * HOUR, '2.5s'));
+    expect(incidents.map(({ causes }) => causes[0].id)).toEqual(['slow-disk', 'slow-requests']);
+    expect(effectsOf(incidents)).toMatch(/every day.*as does "The disk of cp1 stalled"/);
   });
 
   it('is the time for which the database was full', () => {
@@ -232,12 +301,33 @@ describe('metrics', () => {
   });
 
   it.each([
+    [1200, ['member-lags']],
+    [1480, []],
+  ])(
+    'of a follower at index %i, while the others went from 1000 to 1500, give %j',
+    (index, ids) => {
+      const at = (committed: number) => ({
+        etcd_server_proposals_committed_total: committed,
+        etcd_server_proposals_applied_total: committed,
+        etcd_disk_wal_fsync_duration_seconds_count: 0,
+        etcd_disk_wal_fsync_duration_seconds_sum: 0,
+        etcd_disk_backend_commit_duration_seconds_count: committed,
+        etcd_disk_backend_commit_duration_seconds_sum: committed / 1000,
+      });
+      const servers = [1500, 1500, index].map((last, number) =>
+        server(number + 1, { more: { metrics: { seconds: 10, first: at(1000), last: at(last) } } }),
+      );
+      expect(diagnose(cluster(servers)).map(({ id }) => id)).toEqual(ids);
+    },
+  );
+
+  it.each([
     [3, 0],
     [5000, 1],
   ])('with two stalls and %i requests show %i incidents', (requests, incidents) => {
     const first = {
       process_start_time_seconds: 1,
-      'grpc_server_started_total{grpc_service="etcdserverpb.KV"}': requests,
+      'grpc_server_started_total{grpc_method="Range"}': requests,
       'etcd_disk_wal_fsync_duration_seconds_bucket{le="1.024"}': 8,
       'etcd_disk_wal_fsync_duration_seconds_bucket{le="2.048"}': 10,
       'etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"}': 10,

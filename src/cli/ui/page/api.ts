@@ -334,6 +334,10 @@ export interface ShownIncident extends Finding {
   /** False if it happened at some unknown time between the two. */
   readonly isTimed: boolean;
   readonly state: 'ongoing' | 'over' | 'unknown';
+  /** The parts of the finding: each cause by itself, and what else was seen. */
+  readonly causes: readonly Finding[];
+  readonly effects: readonly string[];
+  readonly plot: SignalPlot;
   /** The slow requests by shape, the costliest first. */
   readonly requests: readonly {
     readonly description: string;
@@ -341,6 +345,23 @@ export interface ShownIncident extends Finding {
     readonly count: number;
     readonly total: string;
     readonly longest: string;
+  }[];
+}
+
+/** The signals that changed during an incident, latency and other symptoms first. */
+interface SignalPlot {
+  readonly start: number;
+  readonly end: number;
+  readonly rows: readonly {
+    readonly label: string;
+    readonly member: string;
+    readonly isSymptom: boolean;
+    /** Empty if the time before was not measured. */
+    readonly before: string;
+    readonly during: string;
+    readonly peak: string;
+    /** For equal parts of the period; null where nothing was measured. */
+    readonly points: readonly (number | null)[];
   }[];
 }
 
@@ -365,7 +386,7 @@ export interface Health {
   readonly backups?: readonly string[];
   /** The worst first. */
   readonly incidents?: readonly ShownIncident[];
-  /** Undefined without server logs. */
+  /** Undefined without server logs and Prometheus. */
   readonly slowRequests?: SlowRequests | undefined;
   readonly members: readonly Member[];
   readonly findings: readonly Finding[];

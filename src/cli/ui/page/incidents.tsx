@@ -3,6 +3,7 @@ import { ChangeSummary } from './change.js';
 import { FindingItem } from './finding.js';
 import { Loaded } from './parts.js';
 import { linkTo, linkWith, type ViewProps } from './route.js';
+import { SignalPlot } from './signal-plot.js';
 import { SlowChart } from './slow-chart.js';
 import { clockText, numberText, printable } from './text.js';
 import { useAnswer } from './use-answer.js';
@@ -15,7 +16,7 @@ const SHOWN_CHANGES = 10;
 const STATES: Readonly<Record<ShownIncident['state'], string>> = {
   ongoing: 'ongoing',
   over: 'over',
-  unknown: 'at the end of the logs',
+  unknown: 'not known to be over',
 };
 
 export function Incidents({ health, overview, query }: ViewProps & { readonly health: Health }) {
@@ -29,6 +30,16 @@ export function Incidents({ health, overview, query }: ViewProps & { readonly he
             <h2 id="slow-requests">Slow requests</h2>
           </div>
           <SlowChart chart={slowRequests} incidents={incidents} chosen={chosen} />
+        </section>
+      )}
+      {chosen && chosen.plot.rows.length > 0 && (
+        <section class="card" aria-labelledby="signals">
+          <div class="bar">
+            <h2 id="signals">
+              What changed in incident {incidents.indexOf(chosen) + 1}: {printable(chosen.title)}
+            </h2>
+          </div>
+          <SignalPlot incident={chosen} />
         </section>
       )}
       {chosen && (
@@ -45,7 +56,9 @@ export function Incidents({ health, overview, query }: ViewProps & { readonly he
                     href={linkWith({ incident: String(incident.start) })}
                     aria-current={incident === chosen}
                   >
-                    <strong>{printable(incident.title)}</strong>
+                    {incident.causes.map(({ title }) => (
+                      <strong key={title}>{printable(title)}</strong>
+                    ))}
                     <span class="facts">
                       <span>{periodText(incident)}</span>
                       <span>{STATES[incident.state]}</span>
@@ -59,12 +72,20 @@ export function Incidents({ health, overview, query }: ViewProps & { readonly he
             <div class="bar">
               <h2 id="evidence">{periodText(chosen)}</h2>
             </div>
-            <FindingItem finding={chosen} />
+            {chosen.causes.map((cause) => (
+              <FindingItem key={cause.title} finding={cause} />
+            ))}
+            <ul class="effects">
+              {chosen.effects.map((text) => (
+                <li key={text}>{printable(text)}</li>
+              ))}
+            </ul>
             <Requests incident={chosen} />
             {chosen.isTimed && <h3>Changes of that period</h3>}
             {overview.kind === 'logs' ? (
               <p class="note">
-                Server logs have no changes. Add --endpoints or --from to see them.
+                Server logs and metrics have no changes of keys. Add --endpoints or --from to see
+                them.
               </p>
             ) : (
               chosen.isTimed && <ChangesDuring incident={chosen} prefix={overview.prefix} />

@@ -10,7 +10,7 @@ export const PERFORMANCE_VERDICTS = {
   'slow-disk': {
     severity: 'warning',
     summary:
-      "Half of a member's WAL fsyncs take over 50 ms, or slow fsyncs explain an [incident](incidents.md)",
+      "A member's WAL fsyncs take 50 ms on average and most take over 32 ms, or slow syncs explain an [incident](incidents.md)",
     remedy: 'transfers leadership to a member with a fast disk',
   },
   'frequent-elections': {
@@ -28,7 +28,7 @@ export const PERFORMANCE_VERDICTS = {
   'runaway-watcher': {
     severity: 'warning',
     summary:
-      'Clients open over 500 watches per second and keep them open (over 10 per second if 100,000 are already open), or send over 5,000 watch requests per second',
+      'Clients open over 500 watches per second and keep them open (over 10 per second if 100,000 are already open), or send over 5,000 watch requests per second, or their events explain an [incident](incidents.md)',
     remedy: 'stops the client, or shows which one it is',
   },
   'noisy-client': {
@@ -45,7 +45,7 @@ export const PERFORMANCE_VERDICTS = {
   'member-paused': {
     severity: 'warning',
     summary:
-      "A member's process stalls, as under a CPU limit: it answers nothing, or sends no heartbeats, and its disk does not explain that",
+      "A member's process stalls, as under a CPU limit: it answers nothing, or sends no heartbeats, while it waits for no disk and uses little CPU",
     remedy: 'says where to look for throttling',
   },
   'member-crashed': {
@@ -56,8 +56,13 @@ export const PERFORMANCE_VERDICTS = {
   'slow-network': {
     severity: 'warning',
     summary:
-      'Requests wait for the links between members: round trips take over 25 ms or connections time out, or no disk or process is slow',
+      'Requests wait for the links between members: round trips take over 25 ms or connections time out',
     remedy: 'says what to measure',
+  },
+  'member-lags': {
+    severity: 'warning',
+    summary: 'A voter with a fast disk lacks entries that another member had committed 2 s before',
+    remedy: 'says which link to measure',
   },
   'blocking-defrag': {
     severity: 'warning',
@@ -71,13 +76,13 @@ export const PERFORMANCE_VERDICTS = {
   },
   'large-lease': {
     severity: 'warning',
-    summary: 'Requests wait while a lease is revoked',
+    summary: 'Requests wait while the many keys of one or many leases are deleted',
     remedy: 'advises fewer keys for each lease',
   },
   'expensive-requests': {
     severity: 'warning',
     summary:
-      'Range deletions, writes of over 500 kB, a flood of writes or password logins load a member',
+      'Range deletions, large writes, a flood of reads or writes, or password logins load a member',
     remedy: 'names the keys and clients',
   },
   'slow-requests': {

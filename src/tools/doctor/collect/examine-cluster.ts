@@ -10,16 +10,13 @@ import { isUnanswered } from '../../../client/unanswered.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { Facts, HashFacts, MemberFacts, ServerFacts } from '../facts.js';
 import { isLeaderless } from '../member-state.js';
-import { increase, total } from '../metrics.js';
+import { total } from '../metrics.js';
 import { hasTooManyWatches, mayReadMore } from '../rules/clients.js';
-import { formerlySlowSeconds } from '../rules/disk.js';
-import {
-  FSYNCS,
-  LATE_HEARTBEATS,
-  observedNow,
-  SLOW_APPLIES,
-  SLOW_MILLIS,
-} from '../slowness/causes/live-sample.js';
+import { SIGNALS } from '../series/signals.js';
+import { Span } from '../series/span.js';
+import { SLOW_MILLIS } from '../slowness/causes/probes.js';
+import { formerlySlowSeconds } from '../slowness/symptoms.js';
+import { sampleOf } from '../slowness/tracks.js';
 import type { LatencyProbes } from '../slowness-facts.js';
 import { busiestClients, connectionsTo, localPort } from './client-traffic.js';
 import type { ClusterAccess, ExaminedServer } from './examined-server.js';
@@ -142,7 +139,7 @@ function addOmissionsOf(server: ExaminedServer, omissions: Omissions): void {
   const seconds = formerlySlowSeconds(factsSoFar(server));
   if (seconds === undefined) return;
   omissions.add(
-    `disk of ${endpoint}: hardly anything was written meanwhile; before, half of the syncs took over ${Math.round(1000 * seconds)} ms`,
+    `disk of ${endpoint}: hardly anything was written meanwhile; before, its syncs took ${Math.round(1000 * seconds)} ms on average`,
   );
 }
 
@@ -157,18 +154,17 @@ async function observeRefusals(answering: readonly ExaminedServer[]): Promise<vo
 }
 
 /** Whether the first two samples give a reason to watch the members for longer. */
-function hasSignsOfSlowness(server: ServerFacts): boolean {
-  const { metrics } = server;
-  const fsyncs = observedNow(server, FSYNCS);
+function hasSignsOfSlowness({ metrics }: ServerFacts): boolean {
   if (metrics === undefined) return false;
+  const now = new Span(sampleOf(metrics), 0, 1);
   const lasts = (gauge: string): boolean =>
     [metrics.first, metrics.last].every((samples) => (total(samples, gauge) ?? 0) > 0);
   return (
-    fsyncs.meanMillis >= SLOW_MILLIS ||
-    (fsyncs.count === 0 && lasts('etcd_server_proposals_pending')) ||
-    increase(metrics, SLOW_APPLIES) > 0 ||
-    increase(metrics, LATE_HEARTBEATS) > 0 ||
-    increase(metrics, 'etcd_network_client_grpc_sent_bytes_total') > NOTABLE_SENT_BYTES ||
+    1000 * SIGNALS.fsync.valueIn(now) >= SLOW_MILLIS ||
+    (now.increase('fsyncs') === 0 && lasts('etcd_server_proposals_pending')) ||
+    now.increase('slowRequests') > 0 ||
+    now.increase('lateHeartbeats') > 0 ||
+    now.increase('sentBytes') > NOTABLE_SENT_BYTES ||
     lasts('etcd_debugging_mvcc_slow_watcher_total')
   );
 }
@@ -186,9 +182,10 @@ async function probeAll(
       const hasLimits = factsSoFar(server).limits !== undefined;
       if (client === undefined || !status?.leaderId || status.follow || hasLimits) return;
       probes.set(server, await probeLatency(client, callOptions, LONG_WINDOW_MILLIS));
-      await server.sample();
     }),
   );
+  // Read at one moment, the members' indexes show which of them lags.
+  await Promise.all([...probes.keys()].map((server) => server.sample()));
   return probes;
 }
 

@@ -36,6 +36,7 @@ import type {
   ServerFailure,
   ServerStatus,
 } from '../facts.js';
+import { isSilent } from '../member-state.js';
 import { memberIdOf, parseMetrics, type Samples } from '../metrics.js';
 import { clientGroups } from './client-groups.js';
 import { localPort } from './client-traffic.js';
@@ -62,6 +63,8 @@ export interface ClusterAccess {
 const POLL_MILLIS = 250;
 /** A port that has not answered after this time is probed, while the wait goes on. */
 const PROBE_AFTER_MILLIS = 500;
+/** A server that answers HTTP, but no call in time, gets longer for its metrics. */
+const OVERLOAD = { patienceFactor: 3, windowMillis: 2000 };
 /** Resolution of the HTTP Date header: one second. */
 const DATE_MILLIS = 1000;
 
@@ -148,11 +151,20 @@ export class ExaminedServer {
     const isMute = port?.state === 'silent' || port?.state === 'unreachable';
     const layer = server.#failure?.layer ?? 'call';
     if (layer === 'http2' || layer === 'tls') await server.#askForRepair();
-    else if ((layer === 'call' || layer === 'deadline') && !isMute) {
+    else if ((layer === 'call' || isSilent({ failure: server.#failure })) && !isMute) {
       await Promise.all([server.sample(), server.#listMembers()]);
     }
     server.status ??= leaderlessStatus(server.newestSamples);
+    if (server.#isOverloaded) {
+      // The metrics are all that it tells, and rates need two readings.
+      await new Promise<void>((resolve) => nodeClock.setTimer(OVERLOAD.windowMillis, resolve));
+      await server.#readMetrics();
+    }
     return server;
+  }
+
+  get #isOverloaded(): boolean {
+    return isSilent({ failure: this.#failure }) && this.newestSamples.etcd_server_has_leader === 1;
   }
 
   async #ask(): Promise<void> {
@@ -316,7 +328,11 @@ export class ExaminedServer {
 
   #metricsPage(endpoint: string): ReturnType<typeof readMetricsPage> {
     const { tls, environment, connectMillis } = this.#access;
-    return readMetricsPage({ endpoint, path: '/metrics', tls, environment }, connectMillis);
+    const patience = isSilent({ failure: this.#failure }) ? OVERLOAD.patienceFactor : 1;
+    return readMetricsPage(
+      { endpoint, path: '/metrics', tls, environment },
+      patience * connectMillis,
+    );
   }
 
   async #readMetricsAt(endpoint: string): Promise<void> {
@@ -375,6 +391,7 @@ export class ExaminedServer {
       memberId: this.status?.memberId ?? this.#expectedId ?? memberId,
       failure: this.#failure,
       ...(this.#isRepairing && { isRepairing: true }),
+      ...(this.#isOverloaded && { isOverloaded: true }),
       status: this.status,
       ...(this.#stranger && { stranger: this.#stranger }),
       metrics:

@@ -14,6 +14,7 @@ import {
   type DraftVerdict,
   OBSERVED,
   type Procedure,
+  type Rule,
   type Step,
   type SymptomRule,
 } from '../verdict.js';
@@ -24,14 +25,31 @@ import { checkedTexts, firstStartSteps, moreEvidenceSteps } from './unexplained.
 export const connection: SymptomRule = (facts, causes) =>
   facts.servers.flatMap((server) => verdictOnEndpoint(facts, server, causes) ?? []);
 
+/** Reports the endpoints whose member is too slow to answer. The causes of that come before it. */
+export const overloadedServers: Rule = ({ servers }) =>
+  servers
+    .filter(({ isNamed, isOverloaded }) => isNamed && isOverloaded)
+    .map(({ endpoint, failure }) => ({
+      id: 'no-answer',
+      title: `${endpoint} does not answer: ${failure?.problem}`,
+      evidence: ['its metrics show that it runs and has a leader'],
+      next: [
+        {
+          text: 'To examine it in full, raise --command-timeout and --dial-timeout',
+          optional: true,
+        },
+      ],
+    }));
+
 function verdictOnEndpoint(
   facts: Facts,
   server: ServerFacts,
   causes: readonly DraftVerdict[],
 ): DraftVerdict | undefined {
   const { failure, memberId, isRepairing, stranger } = server;
-  // Repairs, other clusters and expired certificates have rules of their own.
-  if (failure === undefined || isRepairing || stranger || hasExpired(server)) return undefined;
+  // Repairs, overload, other clusters and expired certificates have rules of their own.
+  if (failure === undefined || isRepairing || server.isOverloaded || stranger || hasExpired(server))
+    return undefined;
   const subject = subjectAt(facts, server);
   if (subject !== undefined && isExplained(subject, causes)) return undefined;
   if (memberId !== undefined) {

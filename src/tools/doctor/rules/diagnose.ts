@@ -14,7 +14,7 @@ import { expiredCertificates, expiringCertificates } from './certificates.js';
 import { runawayWatcher } from './clients.js';
 import { clocks } from './clocks.js';
 import { copiedDirectory, otherClusters, restoredAlone } from './clusters.js';
-import { connection } from './connection.js';
+import { connection, overloadedServers } from './connection.js';
 import { damagedDirectories, fullDirectories, removedMembers } from './directories.js';
 import { frequentElections } from './elections.js';
 import { emptiedCluster } from './emptied-cluster.js';
@@ -92,6 +92,7 @@ const OTHER_RULES: readonly SymptomRule[] = [
   laggingStandby,
   savedCopies,
   slowNow,
+  overloadedServers,
   frequentElections,
   runawayWatcher,
   noisyClient,

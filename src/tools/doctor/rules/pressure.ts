@@ -109,8 +109,8 @@ export const failingRequests: SymptomRule = (facts, causes) => {
   });
   if (evidence.length === 0 || causes.length > 0) return [];
   if (incidentsOf(facts).some(({ state }) => state === 'ongoing')) return [];
-  const text =
-    "The clients' logs have the errors. If they are time-outs, add the members' server logs with --log";
+  const more = facts.logs ? '' : ". If they are time-outs, add the members' server logs with --log";
+  const text = `The clients' logs have the errors${more}`;
   return [{ id: 'failing-requests', title: 'Many requests fail', evidence, next: [{ text }] }];
 };
 

@@ -68,19 +68,22 @@ export const READINGS = {
     'etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_sum',
   ),
   defragmentationSeconds: counter('etcd_disk_backend_defrag_duration_seconds_sum'),
-  defragmenting: gauge('etcd_disk_defrag_inflight'),
 
   slowRequests: counter('etcd_server_slow_apply_total'),
   failedRequests: counter('grpc_server_handled_total', {
     grpc_method: [...READS, ...WRITES, 'Authenticate'],
-    grpc_code: ['Canceled', 'DeadlineExceeded', 'Unavailable', 'ResourceExhausted'],
+    grpc_code: ['Canceled', 'DeadlineExceeded', 'Unavailable'],
+  }),
+  refusedWrites: counter('grpc_server_handled_total', {
+    grpc_method: WRITES,
+    grpc_code: ['ResourceExhausted'],
   }),
   timedRequests: counter('etcd_server_request_duration_seconds_count'),
   requestSeconds: counter('etcd_server_request_duration_seconds_sum'),
-  pendingProposals: gauge('etcd_server_proposals_pending'),
   lateHeartbeats: counter('etcd_server_heartbeat_send_failures_total'),
   elections: counter('etcd_server_leader_changes_seen_total'),
   hasLeader: gauge('etcd_server_has_leader'),
+  isLearner: gauge('etcd_server_is_learner'),
   committedIndex: gauge('etcd_server_proposals_committed_total'),
   appliedIndex: gauge('etcd_server_proposals_applied_total'),
 } satisfies Record<string, ReadingDefinition>;

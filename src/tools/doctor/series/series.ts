@@ -1,13 +1,25 @@
 /** The time series of a member, as plain data. Every source of measurements yields this form. */
 
-import { memberIdOf, type Samples, totalWhere } from '../metrics.js';
-import { READING_NAMES, READINGS, type Reading } from './readings.js';
+import { memberIdOf, type Samples, tailOf, totalWhere } from '../metrics.js';
+import { FSYNCS, READING_NAMES, READINGS, type Reading } from './readings.js';
+
+export type Column =
+  | Reading
+  // Counters that only a server log has.
+  | 'slowRequestSeconds'
+  | 'stalledFsyncs'
+  | 'compactionSeconds'
+  | 'snapshotSeconds'
+  | 'listedBytes'
+  // Gauges that compare a member with the others.
+  | 'unappliedEntries'
+  | 'unreceivedEntries';
 
 export interface Series {
   /** When the readings were taken, in ms since 1970. They ascend, and may have gaps. */
   readonly times: readonly number[];
   /** A value for each time, or null. Counters are as the member told them, with their resets. */
-  readonly readings: Readonly<Partial<Record<Reading, readonly (number | null)[]>>>;
+  readonly readings: Readonly<Partial<Record<Column, readonly (number | null)[]>>>;
 }
 
 export interface MemberSeries extends Series {
@@ -34,9 +46,10 @@ export interface Scrape {
 /** Returns the series of some pages of one member's metrics, which are ordered by time. */
 export function seriesOf(name: string, scrapes: readonly Scrape[]): MemberSeries {
   const readings: Partial<Record<Reading, (number | null)[]>> = {};
+  const pages = scrapes.map(({ samples }) => withFsyncTotals(samples));
   for (const reading of READING_NAMES) {
     const { metric, labels } = READINGS[reading];
-    const values = scrapes.map(({ samples }) => totalWhere(samples, metric, labels) ?? null);
+    const values = pages.map((samples) => totalWhere(samples, metric, labels) ?? null);
     if (values.some((value) => value !== null)) readings[reading] = values;
   }
   return {
@@ -44,5 +57,16 @@ export function seriesOf(name: string, scrapes: readonly Scrape[]): MemberSeries
     memberId: memberIdOf(scrapes.at(-1)?.samples ?? {}),
     times: scrapes.map(({ time }) => time),
     readings,
+  };
+}
+
+/** An excerpt may have only the buckets. They give the count, and a lower bound of the sum. */
+function withFsyncTotals(samples: Samples): Samples {
+  const count = samples[`${FSYNCS}_bucket{le="+Inf"}`];
+  if (count === undefined || `${FSYNCS}_count` in samples) return samples;
+  return {
+    [`${FSYNCS}_count`]: count,
+    [`${FSYNCS}_sum`]: tailOf(samples, FSYNCS, 0).seconds,
+    ...samples,
   };
 }

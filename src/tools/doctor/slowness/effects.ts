@@ -1,8 +1,10 @@
 /** Says what clients suffered during an incident, and what else happened meanwhile. */
 
-import { increase } from '../metrics.js';
+import { CHANGE_FACTOR } from '../series/baseline.js';
+import { either } from '../series/signals.js';
+import { Span } from '../series/span.js';
 import type { Tally } from '../slowness-facts.js';
-import { SLOW_APPLIES, slowReadsOf } from './causes/live-sample.js';
+import { slowReadsOf } from './causes/probes.js';
 import { type Scene, sum, type Witness } from './causes/scene.js';
 import { clockText, durationText, many, namesText, shapeText } from './causes/wording.js';
 import { byCost, longestRequestIn, measureOf, merged, requestsIn } from './digest/tally.js';
@@ -18,6 +20,7 @@ export function effectsOf(scene: Scene): string[] {
   const all = merged(witnesses.map(({ tally }) => tally));
   return [
     ...loggedRequests(witnesses, all),
+    ...countedRequests(witnesses),
     ...witnesses.flatMap(requestsNow),
     ...elections(scene),
     ...witnesses.flatMap((witness) => coincidences(scene, witness)),
@@ -42,10 +45,28 @@ function loggedRequests(witnesses: readonly Witness[], all: Tally): string[] {
   ];
 }
 
-function requestsNow({ name, live }: Witness): string[] {
+function countedRequests(witnesses: readonly Witness[]): string[] {
+  const unlogged = witnesses.filter(
+    ({ source, tally }) => source === 'history' && requestsIn(tally) === 0,
+  );
+  const kinds = [
+    ['slowRequests', 'slow request'],
+    ['failedRequests', 'failed request'],
+  ] as const;
+  return kinds.flatMap(([column, noun]) => {
+    const hit = unlogged.filter(
+      ({ during, before }) => during[column] > CHANGE_FACTOR * either(before[column], 0),
+    );
+    const count = sum(hit.map(({ span }) => span.increase(column)));
+    return count === 0 ? [] : `${namesText(hit)} counted ${many(count, noun)}`;
+  });
+}
+
+function requestsNow({ name, live, sample }: Witness): string[] {
+  if (live?.isOverloaded) return [`${name} has a leader, but did not answer the doctor in time`];
   const reads = slowReadsOf(live);
   if (reads.length === 0) return [];
-  const count = live?.metrics ? increase(live.metrics, SLOW_APPLIES) : 0;
+  const count = sample ? new Span(sample, 0, 1).increase('slowRequests') : 0;
   const counted = count > 0 ? `, and it counted ${many(count, 'slow request')} meanwhile` : '';
   return [`the doctor's reads at ${name} took up to ${durationText(Math.max(...reads))}${counted}`];
 }
@@ -61,7 +82,7 @@ function elections({ witnesses, start }: Scene): string[] {
   return [`${many(terms, 'leader election')}${leaderless}`];
 }
 
-function coincidences({ start, end }: Scene, { name, events }: Witness): string[] {
+function coincidences({ start, end }: Scene, { name, events, span }: Witness): string[] {
   const texts: string[] = [];
   const snapshot = events.find(
     (event) => event.kind === 'snapshot' && Math.abs(start - event.start) <= SNAPSHOT_LEAD_MILLIS,
@@ -77,6 +98,8 @@ function coincidences({ start, end }: Scene, { name, events }: Witness): string[
     texts.push(`${name} started again at ${clockText(crash.end)}, and had logged no shutdown`);
   } else if (stop !== undefined) {
     texts.push(`${name} was shut down at ${clockText(stop.start)}`);
+  } else if (span.hasRestart) {
+    texts.push(`${name} started again at ${clockText(1000 * span.highest('startTime'))}`);
   }
   return texts;
 }

@@ -1,88 +1,178 @@
-/** Finds the incidents in whatever is at hand: server logs, a live sample, cumulative metrics. */
+/** Finds the incidents in whatever is at hand: server logs, a history of metrics, a live sample, totals. */
 
-import { humanizeBytes } from '../../../base/go-format.js';
-import type { Facts, ServerFacts } from '../facts.js';
-import type { Cause, Incident } from '../incident.js';
-import { answering } from '../member-state.js';
-import { increase, tailOf, total } from '../metrics.js';
-import type { Episode, SlownessFacts } from '../slowness-facts.js';
+import type { Facts } from '../facts.js';
+import type { Incident } from '../incident.js';
+import { either, SIGNALS, stalledFsyncsIn } from '../series/signals.js';
+import { Span } from '../series/span.js';
+import type { Episode } from '../slowness-facts.js';
 import { explain } from './causes/explain.js';
-import {
-  DEFRAGMENTATIONS,
-  FSYNCS,
-  isSlowNow,
-  observedNow,
-  SLOW_APPLIES,
-  SLOW_MILLIS,
-} from './causes/live-sample.js';
-import { loggedName, memberName, type Scene, sceneOf, startOf, sum } from './causes/scene.js';
-import { durationText, many, namesText } from './causes/wording.js';
-import { costOf } from './digest/collector.js';
+import { SLOW_MILLIS } from './causes/probes.js';
+import { type Scene, sceneOf, sum } from './causes/scene.js';
+import { durationText, many } from './causes/wording.js';
+import { comparisonOf } from './comparison.js';
+import { costOf, MAX_EPISODES } from './digest/collector.js';
+import { talliesByMember } from './digest/severity.js';
 import { byCost, merged } from './digest/tally.js';
 import { effectsOf } from './effects.js';
-import { isHarmless } from './harmless.js';
+import { quotaIncidents } from './full-database.js';
+import { lastScrapeOf, measuredPeriods, reachesPresent } from './measured-periods.js';
 import { withRecurrence } from './recurrence.js';
+import { overlapOf, type Period, spanOf } from './runs.js';
+import { hasSlowSyncs, isSlowNow, NOTABLE_SHARE, slowSecondsIn } from './symptoms.js';
+import { type Track, tracksOf } from './tracks.js';
 
 /** An episode that ended this shortly before the logs were read may not have ended at all. */
 const JUST_NOW_MILLIS = 3000;
 /** If members are slow now, an episode that ended this recently is the same incident. */
 const RECENT_MILLIS = 120_000;
+/** The next of a series of bursts is awaited for this many times the usual lull. */
+const LULL_TOLERANCE = 1.5;
+const SCRAPE_JITTER_MILLIS = 50;
 /** The doctor probes for this long. */
 const SAMPLE_MILLIS = 3000;
-/** Metrics alone tell of an incident from this number and share of slow requests on. */
-const SLOW_SINCE_START = { requests: 100, share: 0.01 };
+/** Metrics only estimate the slow time. Logs that have less than this part of it have missed the rest. */
+const LOGGED_SHARE = 0.25;
+/** Totals alone tell of an incident from this number of slow requests on. */
+const MIN_SLOW_SINCE_START = 100;
+/** The stalls of a member that hardly anybody has used, as during its start, have delayed nothing. */
 const MIN_REQUESTS_IN_USE = 50;
-const DAY_MILLIS = 86_400_000;
+const DAY_SECONDS = 86_400;
 
-/** Returns the incidents, the costliest first. */
+/** A period of slowness, and how far its source reaches. */
+interface Sighting extends Episode {
+  readonly costMillis: number;
+  readonly readAt: number;
+  readonly sourceEnd: number;
+  /** How long a source can be silent although the slowness goes on. */
+  readonly slackMillis: number;
+}
+
+interface Findings {
+  /** The costliest first. */
+  readonly incidents: readonly Incident[];
+  /** The number of milder periods that were not examined. */
+  readonly omitted: number;
+}
+
+const knownFindings = new WeakMap<Facts, Findings>();
+
+export function findingsOf(facts: Facts): Findings {
+  const findings = knownFindings.get(facts) ?? find(facts);
+  knownFindings.set(facts, findings);
+  return findings;
+}
+
 export function incidentsOf(facts: Facts): readonly Incident[] {
-  const { slowness, period } = facts;
-  const logged = slowness === undefined ? [] : loggedIncidents(facts, slowness);
-  const found = [...logged, ...(slowness === undefined ? [] : quotaIncidents(facts, slowness))];
-  if (logged.every(({ state }) => state !== 'ongoing')) found.push(...liveIncidents(facts));
-  if (found.length === 0 && slowness === undefined && period?.until === undefined) {
+  return findingsOf(facts).incidents;
+}
+
+function find(facts: Facts): Findings {
+  const { slowness, history, period } = facts;
+  const sightings = sightingsOf(facts).sort((a, b) => b.costMillis - a.costMillis);
+  const timed = sightings.flatMap((sighting, rank) => {
+    const state = stateOf(facts, sighting);
+    if (rank >= MAX_EPISODES && state === 'over') return [];
+    return incidentOf(sceneOf(facts, sighting, sighting.costMillis, state === 'ongoing'), state);
+  });
+  const found = [...withRecurrence(timed), ...quotaIncidents(facts)];
+  if (timed.every(({ state }) => state !== 'ongoing')) found.push(...liveIncidents(facts));
+  const hasOnlyTotals = slowness === undefined && history === undefined;
+  if (
+    found.length === 0 &&
+    period?.until === undefined &&
+    (hasOnlyTotals || facts.savedMetrics?.length)
+  ) {
     found.push(...incidentsSinceStart(facts));
   }
-  return found.sort((a, b) => b.costMillis - a.costMillis);
+  return {
+    incidents: found.sort((a, b) => b.costMillis - a.costMillis),
+    omitted: sightings.length - timed.length + (slowness?.omittedEpisodes ?? 0),
+  };
 }
 
-function loggedIncidents(facts: Facts, slowness: SlownessFacts): Incident[] {
-  const incidents = slowness.episodes.flatMap((episode) => {
-    const state = stateOf(facts, slowness, episode);
-    const incident = incidentOf(
-      sceneOf(facts, episode, costOf(episode), state === 'ongoing'),
-      state,
-    );
-    return isHarmless(episode, incident) ? [] : incident;
-  });
-  return withRecurrence(incidents);
+/** Where logs and metrics have seen the same slowness, the logs have the exact times. */
+function sightingsOf(facts: Facts): Sighting[] {
+  const { slowness, history, atMillis } = facts;
+  const logged =
+    slowness?.episodes.map((episode): Sighting => {
+      const { readAt, end: sourceEnd } = slowness;
+      return {
+        ...episode,
+        costMillis: costOf(episode),
+        readAt,
+        sourceEnd,
+        slackMillis: JUST_NOW_MILLIS,
+      };
+    }) ?? [];
+  if (history === undefined) return logged;
+  const sightings = new Set(logged);
+  const lastScrape = lastScrapeOf(history);
+  for (const period of measuredPeriods(tracksOf(facts), history)) {
+    const same = logged.filter((episode) => overlapOf(episode, period) >= 0);
+    if (sum(same.map(({ costMillis }) => costMillis)) >= LOGGED_SHARE * period.costMillis) continue;
+    for (const episode of same) sightings.delete(episode);
+    sightings.add({
+      ...period,
+      lullMillis: 0,
+      tallies: talliesByMember(
+        same.flatMap(({ tallies }) => tallies.map((tally) => ({ member: tally.member, tally }))),
+      ),
+      events: [...new Set(same.flatMap(({ events }) => events))],
+      readAt: reachesPresent(facts) ? lastScrape : atMillis,
+      sourceEnd: lastScrape,
+      // The members are scraped at different moments of an interval.
+      slackMillis: history.stepMillis - SCRAPE_JITTER_MILLIS,
+    });
+  }
+  return [...sightings];
 }
 
-function stateOf(facts: Facts, slowness: SlownessFacts, episode: Episode): Incident['state'] {
-  const servers = answering(facts);
+function stateOf(facts: Facts, sighting: Sighting): Incident['state'] {
+  const { end, lullMillis, readAt, sourceEnd, slackMillis } = sighting;
+  const asked = tracksOf(facts).filter(({ server }) => server !== undefined);
   // A log from a clock that is far ahead says nothing about the present either.
-  const age = Math.abs(slowness.readAt - episode.end);
-  const nextBurstMillis = 1.5 * episode.lullMillis;
+  const age = Math.abs(readAt - end);
+  const nextBurstMillis = LULL_TOLERANCE * lullMillis;
   if (age < nextBurstMillis) return 'ongoing';
-  if (servers.length > 0) {
-    const countsMore = (server: ServerFacts): boolean =>
-      observedNow(server, FSYNCS).meanMillis >= SLOW_MILLIS ||
-      (server.metrics !== undefined && increase(server.metrics, SLOW_APPLIES) > 0);
+  if (asked.length > 0) {
     const goesOn =
-      (age <= RECENT_MILLIS && servers.some(isSlowNow)) ||
-      (age <= JUST_NOW_MILLIS && servers.some(countsMore));
+      (age <= RECENT_MILLIS && asked.some(isSlowNow)) ||
+      (age <= slackMillis && asked.some(countsMore));
     return goesOn ? 'ongoing' : 'over';
   }
-  if (age <= JUST_NOW_MILLIS) return 'ongoing';
-  const calmMillis = slowness.end - episode.end;
-  return calmMillis > Math.max(JUST_NOW_MILLIS, nextBurstMillis) ? 'over' : 'unknown';
+  if (age <= slackMillis) return 'ongoing';
+  const isCalmLater =
+    sourceEnd - end > Math.max(slackMillis, nextBurstMillis) || isMeasuredCalmAfter(facts, end);
+  return isCalmLater ? 'over' : 'unknown';
+}
+
+function countsMore({ sample }: Track): boolean {
+  const now = sample && new Span(sample, 0, 1);
+  if (now === undefined) return false;
+  return (
+    now.increase('slowRequests') + slowSecondsIn(now) > 0 ||
+    1000 * SIGNALS.fsync.valueIn(now) >= SLOW_MILLIS
+  );
+}
+
+/** Whether the last scrapes of all members are later than a time, and show no slowness. */
+function isMeasuredCalmAfter(facts: Facts, time: number): boolean {
+  return tracksOf(facts).every(({ history }) => {
+    const last = history && new Span(history, history.times.length - 2, history.times.length - 1);
+    return last !== undefined && last.start >= time && slowSecondsIn(last) === 0;
+  });
 }
 
 function incidentOf(scene: Scene, state: Incident['state']): Incident {
   const { start, end, costMillis, witnesses } = scene;
-  const hit = witnesses.filter(
-    ({ tally, live }) => tally.end > tally.start || (live && isSlowNow(live)),
-  );
+  const hit = witnesses.filter((witness) => {
+    const { tally, live, source, span } = witness;
+    return (
+      tally.end > tally.start ||
+      (live && isSlowNow(witness)) ||
+      (source === 'history' && slowSecondsIn(span) > 0)
+    );
+  });
   return {
     start,
     end,
@@ -90,104 +180,62 @@ function incidentOf(scene: Scene, state: Incident['state']): Incident {
     state,
     members: hit.map(({ name }) => name),
     costMillis,
+    comparison: comparisonOf(scene),
     causes: explain(scene),
     effects: effectsOf(scene),
     requests: byCost(merged(witnesses.map(({ tally }) => tally)).shapes),
   };
 }
 
-function withoutLogs(start: number, end: number): Episode {
-  return { start, end, lullMillis: 0, tallies: [], events: [] };
-}
-
 function liveIncidents(facts: Facts): Incident[] {
-  if (!answering(facts).some(isSlowNow)) return [];
-  const episode = withoutLogs(facts.atMillis - SAMPLE_MILLIS, facts.atMillis);
-  return [incidentOf(sceneOf(facts, episode, SAMPLE_MILLIS, true), 'ongoing')];
+  if (!tracksOf(facts).some(isSlowNow)) return [];
+  const period: Period = { start: facts.atMillis - SAMPLE_MILLIS, end: facts.atMillis };
+  return [incidentOf(sceneOf(facts, period, SAMPLE_MILLIS, true), 'ongoing')];
 }
 
-/** Without logs, the metrics still tell that something has happened, but not when. */
+/** Totals still tell that something has happened, but not when. */
 function incidentsSinceStart(facts: Facts): Incident[] {
-  const servers = answering(facts).filter((server) => startOf(server) < facts.atMillis);
-  const hit = servers.flatMap((server) => {
-    const samples = server.metrics?.last ?? {};
-    const uptime = facts.atMillis - startOf(server);
-    const slow = total(samples, SLOW_APPLIES) ?? 0;
-    const requests = total(samples, 'grpc_server_started_total', 'etcdserverpb.KV') ?? 0;
-    const stalls = tailOf(samples, FSYNCS, 1);
-    // The stalls of a member that hardly anybody has used, as during its start, have delayed nothing.
-    const wasInUse = slow > 0 || requests >= MIN_REQUESTS_IN_USE;
-    const isOften =
-      slow >= Math.max(SLOW_SINCE_START.requests, SLOW_SINCE_START.share * requests) ||
-      (slow > 0 && tailOf(samples, DEFRAGMENTATIONS, 1).count >= uptime / DAY_MILLIS) ||
-      (wasInUse && stalls.count >= Math.max(2, uptime / DAY_MILLIS));
-    if (!isOften) return [];
-    const name = memberName(facts, server);
-    const fsyncs = stalls.count === 0 ? '' : ` and ${many(stalls.count, 'WAL fsync')} of over 1 s`;
-    const effect = `${name} has counted ${many(slow, 'slow request')}${fsyncs} in the ${durationText(uptime)} since it started`;
-    // Each slow request took 100 ms at least. How much they overlapped is unknown.
+  const hit = tracksOf(facts).flatMap(({ name, totals, server }) => {
+    if (totals === undefined || !hasSuffered(totals, server === undefined)) return [];
+    const slow = either(totals.increase('slowRequests'), 0);
+    const stalls = either(stalledFsyncsIn(totals), 0);
+    const fsyncs = stalls === 0 ? '' : ` and ${many(stalls, 'WAL fsync')} of over 1 s`;
+    const uptime = totals.seconds > 0 ? ` in the ${durationText(1000 * totals.seconds)}` : '';
+    const effect = `${name} has counted ${many(slow, 'slow request')}${fsyncs}${uptime} since it started`;
     const costMillis =
-      stalls.count > 1 ? 1000 * stalls.seconds : Math.min(SLOW_MILLIS * slow, uptime);
-    return { name, effect, costMillis, start: startOf(server) };
+      1000 * Math.max(either(slowSecondsIn(totals), (slow * SLOW_MILLIS) / 1000), stalls, 1);
+    return { name, effect, costMillis, start: either(totals.start, totals.end), end: totals.end };
   });
   if (hit.length === 0) return [];
-  const episode = withoutLogs(facts.atMillis, facts.atMillis);
-  const costMillis = sum(hit.map((each) => each.costMillis)) / hit.length;
+  const period: Period = { start: facts.atMillis, end: facts.atMillis };
+  const costMillis = Math.max(...hit.map((each) => each.costMillis));
+  const sources = [facts.slowness ? [] : '--log', facts.history ? [] : '--prometheus'].flat();
+  const hint = sources.length > 0 ? `; ${sources.join(' or ')} shows when it was` : '';
   return [
     {
-      ...incidentOf(sceneOf(facts, episode, costMillis, false), 'over'),
-      start: Math.min(...hit.map(({ start }) => start)),
+      ...incidentOf(
+        sceneOf(facts, period, costMillis, false),
+        facts.servers.length > 0 ? 'over' : 'unknown',
+      ),
+      ...spanOf(hit),
       isTimed: false,
       members: hit.map(({ name }) => name),
-      effects: [
-        ...hit.map(({ effect }) => effect),
-        'metrics have no times; --log shows when it was',
-      ],
+      effects: [...hit.map(({ effect }) => effect), `these totals have no times${hint}`],
     },
   ];
 }
 
-/** Reports the times at which the database was full. Other rules report that it still is. */
-function quotaIncidents(facts: Facts, { events, members }: SlownessFacts): Incident[] {
-  const servers = answering(facts);
-  const isRaised = servers.some(({ status }) => status?.alarms.length);
-  const alarms = events.filter(
-    ({ kind, isUnfinished }) => kind === 'quota' && !(isUnfinished && isRaised),
+/** @param isSaved whether there is no sample, which would show how the disk is now */
+function hasSuffered(totals: Span, isSaved: boolean): boolean {
+  const slow = totals.increase('slowRequests');
+  const requests = either(totals.increase('reads'), 0) + either(totals.increase('writes'), 0);
+  // One stall a day is worth knowing. In months of running, any member collects a few.
+  const days = either(totals.seconds / DAY_SECONDS, 0);
+  const wasInUse = slow > 0 || requests >= MIN_REQUESTS_IN_USE || isSaved;
+  return (
+    slow >= Math.max(MIN_SLOW_SINCE_START, NOTABLE_SHARE * requests) ||
+    (slow > 0 && totals.increase('defragmentationSeconds') >= Math.max(1, days)) ||
+    (wasInUse && stalledFsyncsIn(totals) >= Math.max(2, days)) ||
+    (isSaved && hasSlowSyncs(totals))
   );
-  return alarms.flatMap((alarm) => {
-    const { start, end } = alarm;
-    // Every member logs the same alarm.
-    const same = alarms.filter(
-      (other) => other.start <= end + JUST_NOW_MILLIS && other.end >= start - JUST_NOW_MILLIS,
-    );
-    if (same[0] !== alarm) return [];
-    const logs = members.filter((_, at) => same.some(({ member }) => member === at));
-    const hit = logs.map((log) => ({ name: loggedName(facts, log) }));
-    const quota = Math.max(...same.map(({ bytes = 0 }) => bytes));
-    const least = alarm.isUnfinished ? 'at least ' : '';
-    const cause: Cause = {
-      id: 'quota-full',
-      title: `The database reached its quota${quota > 0 ? ` of ${humanizeBytes(quota)}` : ''}`,
-      confidence: 'certain',
-      evidence: [`${namesText(hit)} logged that there was no space`],
-      next: [
-        {
-          text: 'Find what fills the database with `etcdkit data du`, and check that it is compacted regularly',
-        },
-      ],
-    };
-    return {
-      start,
-      end,
-      isTimed: true,
-      state: alarm.isUnfinished && servers.length === 0 ? 'unknown' : 'over',
-      members: hit.map(({ name }) => name),
-      costMillis: end - start,
-      causes: [cause],
-      effects: [
-        `writes were refused with "database space exceeded"${end - start < 1000 ? '' : ` for ${least}${durationText(end - start)}`}`,
-      ],
-      requests: [],
-    };
-  });
 }

@@ -2,8 +2,11 @@
 
 import type { Incident } from '../incident.js';
 import { clockText, many } from './causes/wording.js';
+import { groupBy } from './digest/timeline.js';
 
 const MINUTE = 60_000;
+/** Among many incidents at random times, a few fit any schedule. */
+const MIN_PUNCTUAL_SHARE = 0.6;
 
 /** `times` is the least number of occurrences, and `slack` how far each may be off. */
 const SCHEDULES = [
@@ -33,25 +36,36 @@ const SCHEDULES = [
   },
 ];
 
-/** Adds the schedule to the effects of each incident that keeps one with others of its cause. */
+/** Adds the schedule to the effects of each incident that keeps one with others. */
 export function withRecurrence(incidents: readonly Incident[]): Incident[] {
+  const byCause = groupBy(incidents, ({ causes }) => causes[0].id);
   return incidents.map((incident) => {
-    const offsets = incidents
-      .filter(({ causes }) => causes[0].id === incident.causes[0].id)
-      .map(({ start }) => start - incident.start);
-    for (const { period, slack, times, text } of SCHEDULES) {
-      const turns = new Set(
-        offsets
-          .filter((offset) => Math.abs(offset - period * Math.round(offset / period)) <= slack)
-          .map((offset) => Math.round(offset / period)),
-      );
-      const consecutive = [...turns].filter((turn) => turns.has(turn - 1)).length;
-      // Among many incidents at random times, a few fit any schedule.
-      if (turns.size < Math.max(times, 0.6 * offsets.length)) continue;
-      if (consecutive < turns.size / 2) continue;
-      const effect = `it recurs ${text(clockText(incident.start))} (${many(turns.size, 'time')}): look for a scheduled job`;
+    const { id, confidence } = incident.causes[0];
+    for (const others of byCause) {
+      const [cause] = others[0].causes;
+      // An incident that nothing explains may keep the schedule of one whose cause was measured.
+      if (cause.id !== id && confidence !== 'unknown') continue;
+      const schedule = scheduleOf(incident, new Set([incident, ...others]));
+      if (schedule === undefined) continue;
+      const effect = `it recurs ${schedule}${cause.id === id ? '' : `, as does "${cause.title}"`}: look for a scheduled job`;
       return { ...incident, effects: [...incident.effects, effect] };
     }
     return incident;
   });
+}
+
+function scheduleOf(incident: Incident, all: ReadonlySet<Incident>): string | undefined {
+  const offsets = [...all].map(({ start }) => start - incident.start);
+  for (const { period, slack, times, text } of SCHEDULES) {
+    const turns = new Set(
+      offsets
+        .filter((offset) => Math.abs(offset - period * Math.round(offset / period)) <= slack)
+        .map((offset) => Math.round(offset / period)),
+    );
+    const consecutive = [...turns].filter((turn) => turns.has(turn - 1)).length;
+    if (turns.size < Math.max(times, MIN_PUNCTUAL_SHARE * offsets.length)) continue;
+    if (consecutive >= turns.size / 2)
+      return `${text(clockText(incident.start))} (${many(turns.size, 'time')})`;
+  }
+  return undefined;
 }

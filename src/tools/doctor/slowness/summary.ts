@@ -3,12 +3,18 @@
 import { timeText } from '../../sources/time/moment.js';
 import type { Facts } from '../facts.js';
 import type { Incident, IncidentSummary } from '../incident.js';
+import type { Column } from '../series/series.js';
+import { either, SIGNALS } from '../series/signals.js';
+import { intervalsOf, Span } from '../series/span.js';
 import type { Verdict } from '../verdict.js';
-import { barLines } from './bars.js';
+import { barLines, tableLines } from './bars.js';
 import { sum } from './causes/scene.js';
-import { durationText, many, momentText, shapeText } from './causes/wording.js';
+import { durationText, many, momentText, shapeText, valueText } from './causes/wording.js';
 import { groupBy } from './digest/timeline.js';
-import { incidentsOf } from './incidents.js';
+import { findingsOf, incidentsOf } from './incidents.js';
+import { measuredPeriodOf } from './lanes.js';
+import { spanOf } from './runs.js';
+import { tracksOf } from './tracks.js';
 
 const MAX_SHOWN = 10;
 const MAX_OTHER_TIMES = 5;
@@ -37,11 +43,21 @@ export function summaryOf(
     incidents.filter(({ state }) => state !== 'ongoing'),
     ({ causes }) => causes.map(({ title }) => title).join(),
   );
-  const omitted = alike.slice(MAX_SHOWN).flat().length + (facts.slowness?.omittedEpisodes ?? 0);
+  const omitted = alike.slice(MAX_SHOWN).flat().length + findingsOf(facts).omitted;
+  const past = alike
+    .slice(0, MAX_SHOWN)
+    .map((group) => [entryOf(group, facts.atMillis), group[0]] as const);
+  const ongoing = incidents.flatMap((incident) => {
+    const verdict = verdicts.find(({ id }) => incident.causes.some((cause) => cause.id === id));
+    return incident.state === 'ongoing' && verdict ? [[verdict, incident] as const] : [];
+  });
+  // A log has few signals, which the evidence names too. Further tables would only fill the screen.
+  const tabled = [...ongoing, ...past].slice(0, facts.history === undefined ? 1 : undefined);
   return {
     headline: alike.length === 0 ? undefined : headlineOf(facts, incidents),
     bars: incidents.length === 0 ? [] : barLines(facts, lineWidth),
-    past: alike.slice(0, MAX_SHOWN).map((group) => entryOf(group, facts.atMillis)),
+    past: past.map(([entry]) => entry),
+    tables: new Map(tabled.map(([entry, incident]) => [entry, tableLines(incident, lineWidth)])),
     remarks: [
       ...(omitted > 0
         ? [
@@ -49,25 +65,34 @@ export function summaryOf(
           ]
         : []),
       ...(incidents.length + verdicts.length === 0 ? calmRemarks(facts) : []),
+      ...metricsRemarks(facts, incidents.length === 0),
     ],
     json: incidents.map(jsonOf),
   };
 }
 
-function headlineOf({ slowness }: Facts, incidents: readonly Incident[]): string {
+function headlineOf(facts: Facts, incidents: readonly Incident[]): string {
   const count = (state: Incident['state']) =>
     incidents.filter((each) => each.state === state).length;
-  if (slowness === undefined) return 'The cluster is not slow now, but it has been.';
+  const { slowness, history, servers } = facts;
+  if (incidents.every(({ isTimed }) => !isTimed)) {
+    return servers.length > 0
+      ? 'The cluster is not slow now, but it has been.'
+      : 'The saved metrics show slowness, but not when it was or whether it is over.';
+  }
+  const { start, end } = spanOf([slowness ?? [], history ? measuredPeriodOf(facts) : []].flat());
+  const sources = [slowness ? 'server logs' : [], history ? 'metrics' : []].flat().join(' and ');
   let state = ['It is over.', 'Both are over.'][incidents.length - 1] ?? 'All are over.';
   if (count('unknown') > 0)
-    state = `No later line shows whether ${incidents.length > 1 ? 'the last one' : 'it'} is over.`;
+    state = `No later ${slowness ? 'line' : 'scrape'} shows whether ${incidents.length > 1 ? 'the last one' : 'it'} is over.`;
   if (count('ongoing') > 0) state = `${many(count('ongoing'), 'is', 'are')} still going on.`;
-  const zone = /[+-]\d\d:\d\d$/.exec(timeText(slowness.end))?.[0] ?? '';
-  return `${many(incidents.length, 'incident')} in ${durationText(slowness.end - slowness.start)} of server logs. ${state} Times are in UTC${zone}.`;
+  const zone = /[+-]\d\d:\d\d$/.exec(timeText(end))?.[0] ?? '';
+  return `${many(incidents.length, 'incident')} in ${durationText(end - start)} of ${sources}. ${state} Times are in UTC${zone}.`;
 }
 
 /** Returns an incident as one finding, with all its causes. */
-export function findingOf({ causes, effects }: Incident): Verdict {
+export function findingOf(incident: Incident): Verdict {
+  const { causes, effects } = incident;
   const [first, ...others] = causes;
   return {
     id: first.id,
@@ -75,6 +100,7 @@ export function findingOf({ causes, effects }: Incident): Verdict {
     evidence: [
       ...first.evidence,
       ...others.flatMap(({ title, evidence }) => [`Also: ${title}`, ...evidence]),
+      ...normalTexts(incident),
       ...effects,
     ],
     next: groupBy(
@@ -84,13 +110,24 @@ export function findingOf({ causes, effects }: Incident): Verdict {
   };
 }
 
+/** Says which of the usual suspects were measured, and did not stand out. */
+export function normalTexts({ comparison: { normal } }: Incident): string[] {
+  const texts = normal.map(
+    ({ signal, during }) => `${SIGNALS[signal].label} (${valueText(during, SIGNALS[signal].unit)})`,
+  );
+  if (texts.length === 0) return [];
+  return [
+    `${normal.every(({ before }) => before === undefined) ? 'low' : 'low or as before'}: ${texts.join(', ')}`,
+  ];
+}
+
 /** Describes the worst of several incidents with the same causes, and says when the others were. */
 function entryOf([worst, ...others]: readonly [Incident, ...Incident[]], now: number): Verdict {
   const { start, end, isTimed } = worst;
   const finding = findingOf(worst);
   const when = isTimed
     ? `${momentText(start, now)} to ${momentText(end, start)}`
-    : `At some time since ${momentText(start, now)}`;
+    : `At some time${start < end ? ` since ${momentText(start, now)}` : ''}`;
   const starts = others.map((other) => other.start).sort((a, b) => a - b);
   const times = starts.slice(-MAX_OTHER_TIMES).map((time) => momentText(time, now));
   const again = `this is the worst of ${others.length + 1} such incidents; ${starts.length > times.length ? 'the latest others' : 'also'} at ${times.join(', ')}`;
@@ -119,6 +156,35 @@ function calmRemarks({ slowness, atMillis }: Facts): string[] {
   ];
 }
 
+/** Says what the metrics have counted that is no incident by itself. */
+function metricsRemarks(facts: Facts, isCalm: boolean): string[] {
+  const { start = 0, end = 0 } = facts.history ?? {};
+  return tracksOf(facts).flatMap(({ name, history, sample }) => {
+    const slowNow = sample ? new Span(sample, 0, 1).increase('slowRequests') : 0;
+    const intervals = history ? intervalsOf(history, start, end) : [];
+    const restarts = intervals.filter(({ hasRestart }) => hasRestart);
+    const running = intervals.filter(({ hasRestart }) => !hasRestart);
+    const countOf = (column: Column): number =>
+      sum(running.map((span) => either(span.increase(column), 0)));
+    const [slow, elections, last] = [
+      countOf('slowRequests'),
+      countOf('elections'),
+      restarts.at(-1),
+    ];
+    const parts = [
+      isCalm &&
+        !history &&
+        slowNow > 0 &&
+        `${many(slowNow, 'slow request')} while the doctor watched`,
+      isCalm && slow > 0 && many(slow, 'slow request'),
+      isCalm && elections > 0 && many(elections, 'change of leader', 'changes of leader'),
+      last &&
+        `${many(restarts.length, 'restart')}, the last at ${momentText(1000 * last.highest('startTime'), facts.atMillis)}`,
+    ].filter(Boolean);
+    return parts.length === 0 ? [] : `The metrics of ${name} show ${parts.join(', ')}.`;
+  });
+}
+
 function jsonOf(incident: Incident): object {
   const { start, end, isTimed, state, members, costMillis, causes, effects, requests } = incident;
   return {
@@ -128,6 +194,10 @@ function jsonOf(incident: Incident): object {
     state,
     members,
     slow_seconds: isTimed ? Math.round(costMillis) / 1000 : undefined,
+    changes: incident.comparison.changes.map(({ signal, member, before, during }) => {
+      const { group, label, unit } = SIGNALS[signal];
+      return { signal, group, description: label, unit, member, before, during };
+    }),
     causes,
     effects,
     requests: requests.map((shape) => ({

@@ -1,142 +1,122 @@
-/** Finds a slow disk behind an incident. */
+/** Finds a slow disk behind an incident, by the durations of its syncs. */
 
-import { tailOf } from '../../metrics.js';
 import { moveLeaderSteps } from '../../rejoin-steps.js';
+import { CHANGE_FACTOR } from '../../series/baseline.js';
+import { either, SIGNALS, stalledFsyncsIn } from '../../series/signals.js';
 import type { Step } from '../../verdict.js';
-import { measureOf, requestsIn } from '../digest/tally.js';
-import { COMMITS, FSYNCS, isPausedNow, observedNow, pausesOf } from './live-sample.js';
-import { type Detector, type Explanation, type Scene, shareOf, type Witness } from './scene.js';
-import { durationText, many, namesText, rangeText } from './wording.js';
-
-/** Two syncs of this length in a row make a request slow. It is a bucket limit of both histograms. */
-const SLOW_SYNC_MILLIS = 64;
-/** etcd commits to its database every 100 ms, and a slow commit delays one write each time. */
-const MIN_DELAYED_APPLIES = { count: 5, share: 0.03 };
+import { measureOf } from '../digest/tally.js';
+import { hasSlowSyncs } from '../symptoms.js';
+import { pausesOf } from './probes.js';
+import {
+  type Detector,
+  isExplained,
+  MAJOR_SHARE,
+  MINOR_SHARE,
+  measuredShare,
+  type Scene,
+  shareOf,
+  type Witness,
+  wasIdle,
+} from './scene.js';
+import { durationText, many, namesText, rangeText, whenText } from './wording.js';
 
 interface Sign {
   readonly witness: Witness;
   readonly text: string;
   readonly share: number;
-  readonly isCertain: boolean;
+  /** Whether the process is known to have run meanwhile. A pause lengthens the sync that it interrupts. */
+  readonly wasRunning: boolean;
 }
 
-/** Blames the disks whose syncs were seen to be slow during the incident. */
-export const measuredDisk: Detector = (scene) => {
+export const slowDisk: Detector = (scene, found) => {
+  const paused = found.filter(({ id }) => id === 'member-paused');
   const signs = scene.witnesses
-    // A pause also lengthens the sync that it interrupts.
-    .filter((witness) => !seemsPaused(witness))
-    .flatMap((witness) => [...loggedStalls(scene, witness), ...slowSyncsNow(witness)]);
-  return explanationOf(scene, signs);
-};
-
-/** Suspects a disk whose syncs take less than the second from which etcd logs them. */
-export const suspectedDisk: Detector = (scene) => {
-  const signs = scene.witnesses
-    .filter((witness) => !seemsPaused(witness) && !hasFastDisk(scene, witness))
-    .flatMap((witness) => [...slowSyncsSinceStart(scene, witness), ...indirectSigns(witness)]);
-  return explanationOf(scene, signs);
-};
-
-/** Whether all slow syncs since the member started are too few to account for the incident. */
-export function hasFastDisk(scene: Scene, witness: Witness): boolean {
-  const { sinceStart } = witness;
-  if (sinceStart?.[`${FSYNCS}_count`] === undefined) return false;
-  const seconds = [FSYNCS, COMMITS].map(
-    (name) => tailOf(sinceStart, name, SLOW_SYNC_MILLIS / 2000).seconds,
-  );
-  return shareOf(scene, 1000 * Math.max(...seconds)) < 0.15;
-}
-
-/** Whether a member stood still for much longer than its slow fsyncs account for. */
-export function seemsPaused({ tally, live }: Witness): boolean {
-  const syncsNow = observedNow(live, FSYNCS).share;
-  if (pausesOf(live).length > 0) return isPausedNow(live);
-  const answersNow = live?.probes !== undefined;
-  if (answersNow && syncsNow >= 0.5) return false;
-  const gaps = measureOf(tally, 'heartbeatGap');
-  const running = measureOf(tally, 'heartbeatGapWhileRunning');
-  const fsyncs = measureOf(tally, 'fsync');
-  return gaps.total > 2 * fsyncs.total && running.count < 0.2 * gaps.count;
-}
-
-function loggedStalls(scene: Scene, witness: Witness): Sign[] {
-  const fsyncs = measureOf(witness.tally, 'fsync');
-  if (fsyncs.count === 0) return [];
-  const text = `${many(fsyncs.count, 'WAL fsync')} took ${rangeText(fsyncs)}`;
-  const share = shareOf(scene, fsyncs.total);
-  const isCertain = measureOf(witness.tally, 'fsyncWhileRunning').count > 0 && share >= 0.25;
-  return [{ witness, text, share, isCertain }];
-}
-
-function slowSyncsNow(witness: Witness): Sign[] {
-  const { count, meanMillis, share } = observedNow(witness.live, FSYNCS);
-  if (meanMillis < SLOW_SYNC_MILLIS || share < 0.3) return [];
-  const text = `${many(count, 'WAL fsync')} took ${durationText(meanMillis)} on average while the doctor watched`;
-  return [{ witness, text, share, isCertain: pausesOf(witness.live).length === 0 }];
-}
-
-function slowSyncsSinceStart(scene: Scene, witness: Witness): Sign[] {
-  const kinds = [
-    [FSYNCS, 'WAL fsync'],
-    [COMMITS, 'database commit'],
-  ] as const;
-  return kinds.flatMap(([name, noun]) => {
-    const tail = tailOf(witness.sinceStart ?? {}, name, SLOW_SYNC_MILLIS / 1000);
-    // In months of running, any disk collects some slow syncs.
-    if (shareOf(scene, 1000 * tail.seconds) < 0.4 || tail.share < 0.01) return [];
-    const text = `${many(tail.count, noun)} (${Math.round(100 * tail.share)}%) took over ${SLOW_SYNC_MILLIS} ms since it started`;
-    return { witness, text, share: 0.6, isCertain: false };
-  });
-}
-
-function indirectSigns(witness: Witness): Sign[] {
-  const { tally } = witness;
-  const gaps = measureOf(tally, 'heartbeatGapWhileRunning');
-  const applies = measureOf(tally, 'apply');
-  const { count, share } = MIN_DELAYED_APPLIES;
-  const texts: string[] = [];
-  if (gaps.count >= count) {
-    texts.push(
-      `it accepted requests while ${many(gaps.count, 'heartbeat')} were held up for ${rangeText(gaps)}, so its process was not paused`,
-    );
-  }
-  const waitedForRaft = measureOf(tally, 'raftWait').total > applies.total;
-  if (waitedForRaft && applies.count >= Math.max(count, share * requestsIn(tally))) {
-    texts.push(
-      `${many(applies.count, 'committed write')} took ${rangeText(applies)} to apply, which needs no network`,
-    );
-  }
-  return texts.map((text) => ({ witness, text, share: 0.5, isCertain: false }));
-}
-
-function explanationOf(scene: Scene, signs: readonly Sign[]): Explanation[] {
+    .filter((witness) => !isExplained(witness, paused))
+    .flatMap((witness) => [
+      ...loggedStalls(scene, witness),
+      ...slowFsyncs(scene, witness),
+      // A commit also takes long if it has much to write.
+      ...(isExplained(witness, found) ? [] : slowCommits(scene, witness)),
+    ]);
   const slow = [...new Set(signs.map(({ witness }) => witness))];
   if (slow.length === 0) return [];
-  const hasStalls = slow.some(({ tally }) => measureOf(tally, 'fsync').count > 0);
+  const hasLogged = ({ tally }: Witness): boolean => measureOf(tally, 'fsync').count > 0;
+  const hasStalls = slow.some((each) => hasLogged(each) || stalledFsyncsIn(each.span) > 0);
   const others = scene.witnesses.filter(
-    (each) => each.hasLog && !slow.includes(each) && measureOf(each.tally, 'fsync').count === 0,
+    (each) => each.hasLog && !slow.includes(each) && !hasLogged(each),
   );
-  const isCertain = signs.some((sign) => sign.isCertain);
+  const isCertain = signs.some(({ wasRunning, share }) => wasRunning && share >= MAJOR_SHARE);
   const [disks, were] = slow.length > 1 ? ['disks', 'were'] : ['disk', 'was'];
   return [
     {
       id: 'slow-disk',
       title: `The ${disks} of ${namesText(slow)} ${hasStalls ? 'stalled' : `${were} slow`}`,
       confidence: isCertain ? 'certain' : 'likely',
-      share: Math.max(...signs.map(({ share }) => share)),
+      at: slow,
+      isMinor: signs.every(({ share }) => share < MINOR_SHARE),
       evidence: [
         ...signs.map(({ witness, text }) => `${witness.name}: ${text}`),
-        ...(hasStalls && others.length > 0 ? [`${namesText(others)} logged no slow fsync`] : []),
+        ...(slow.some(hasLogged) && others.length > 0
+          ? [`${namesText(others)} logged no slow fsync`]
+          : []),
       ],
-      next: [...(isCertain ? [] : [DISK_OR_CPU]), ...stepsFor(scene, slow)],
+      next: stepsFor(scene, slow),
     },
+  ];
+};
+
+/** Whether a member's syncs were measured, and were as fast as on a sound disk. */
+export function hadFastDisk({ span, during }: Witness): boolean {
+  // With --unsafe-no-fsync there are commits, but no fsyncs.
+  const hadFastFsyncs =
+    span.increase('fsyncSeconds') <= SIGNALS.fsync.floor * span.increase('fsyncs');
+  return hadFastFsyncs && during.commit < SIGNALS.commit.floor && !(during.stalls > 0);
+}
+
+function loggedStalls(scene: Scene, witness: Witness): Sign[] {
+  const fsyncs = measureOf(witness.tally, 'fsync');
+  if (fsyncs.count === 0) return [];
+  const text = `${many(fsyncs.count, 'WAL fsync')} took ${rangeText(fsyncs)}`;
+  const wasRunning = measureOf(witness.tally, 'fsyncWhileRunning').count > 0;
+  return [{ witness, text, share: shareOf(scene, fsyncs.total), wasRunning }];
+}
+
+function slowFsyncs(scene: Scene, witness: Witness): Sign[] {
+  const { span, during, live, tally } = witness;
+  if (measureOf(tally, 'fsync').count > 0 && witness.source !== 'sample') return [];
+  const wasRunning =
+    live === undefined
+      ? during.scrape - either(witness.before.scrape, 0) < SIGNALS.scrape.floor
+      : pausesOf(live).length === 0;
+  const text = `${many(span.increase('fsyncs'), 'WAL fsync')} took ${durationText(1000 * during.fsync)} on average${whenText(witness)}`;
+  const share = addedShare(scene, witness, 'fsync');
+  if (hasSlowSyncs(span)) return [{ witness, text, share: 1, wasRunning }];
+  // A few long syncs may come from a process that had to wait for a CPU to stop the clock.
+  if (share >= MAJOR_SHARE && wasRunning && wasIdle(scene, witness))
+    return [{ witness, text, share, wasRunning }];
+  const stalls = stalledFsyncsIn(span);
+  if (!(stalls > 0)) return [];
+  const counted = `${many(stalls, 'WAL fsync')} took over 1 s${whenText(witness)}`;
+  return [
+    { witness, text: counted, share: measuredShare(scene, witness, stalls), wasRunning: false },
   ];
 }
 
-export const DISK_OR_CPU: Step = {
-  text: `A slow disk and a lack of CPU can look alike. ${FSYNCS} of that time decides: on a healthy disk, 99% of the fsyncs take under 10 ms`,
-  optional: true,
-};
+function slowCommits(scene: Scene, witness: Witness): Sign[] {
+  const { span, during } = witness;
+  const share = addedShare(scene, witness, 'commit');
+  if (!(share >= MAJOR_SHARE && wasIdle(scene, witness))) return [];
+  const text = `${many(span.increase('commits'), 'database commit')} took ${durationText(1000 * during.commit)} on average${whenText(witness)}`;
+  return [{ witness, text, share, wasRunning: false }];
+}
+
+/** Returns the part of the slow time by which the syncs took longer than usual. */
+function addedShare(scene: Scene, witness: Witness, id: 'fsync' | 'commit'): number {
+  const { span, during, before } = witness;
+  const usual = either(before[id], SIGNALS[id].floor);
+  if (during[id] < Math.max(CHANGE_FACTOR * usual, SIGNALS[id].floor)) return 0;
+  return measuredShare(scene, witness, (during[id] - usual) * span.increase(`${id}s`));
+}
 
 function stepsFor({ facts }: Scene, slow: readonly Witness[]): Step[] {
   const steps: Step[] = [];

@@ -1,105 +1,148 @@
 /** Finds a defragmentation, a compaction or a snapshot behind an incident. */
 
 import { humanizeBytes } from '../../../../base/go-format.js';
-import { tailOf } from '../../metrics.js';
+import { either } from '../../series/signals.js';
 import type { MemberEvent } from '../../slowness-facts.js';
-import { longestRequestIn } from '../digest/tally.js';
-import { DEFRAGMENTATIONS, gaugeNow } from './live-sample.js';
+import { STALL_MILLIS } from '../digest/severity.js';
+import { longestRequestIn, measureOf } from '../digest/tally.js';
+import { overlapOf } from '../runs.js';
 import {
   type Detector,
-  type Explanation,
+  MAJOR_SHARE,
+  MINOR_SHARE,
+  measuredShare,
   type Scene,
   shareOf,
   sum,
   type Witness,
 } from './scene.js';
-import { clockText, durationText, many, namesText } from './wording.js';
+import { clockText, durationText, many, namesText, rangeText, whenText } from './wording.js';
 
 const MAX_NAMED_EVENTS = 5;
-const DEFRAGMENT_WITH_CARE =
-  'etcd serves nothing while it defragments. Do it at a quiet time, one member after the other, and only when it frees much space';
+/** Work that does not block is a cause if the slowness began and ended with it, to this degree. */
+const COINCIDENT_SHARE = 0.6;
+
+interface Sign {
+  readonly witness: Witness;
+  readonly text: string;
+  readonly share: number;
+}
 
 export const defragmentation: Detector = (scene) => {
-  const blocks = scene.witnesses.flatMap((witness) =>
-    witness.events
-      .filter((event) => event.kind === 'defragmentation' && overlap(scene, event) >= 500)
-      // If it blocks, some request waits for a good part of it.
-      .filter(
-        (event) => longestRequestIn(witness.tally) >= Math.min(overlap(scene, event) / 2, 1000),
-      )
-      .map((event) => ({ witness, event })),
-  );
-  const busy = scene.witnesses.filter(
-    ({ live }) => gaugeNow(live, 'etcd_disk_defrag_inflight') > 0,
-  );
-  const members = [...new Set([...blocks.map(({ witness }) => witness), ...busy])];
-  if (members.length === 0) return [];
-  // It also explains the backlog after it, and the load on the disk.
-  const millis = 2 * sum(blocks.map(({ event }) => overlap(scene, event)));
+  const logged = scene.witnesses.flatMap((witness) => loggedBlocks(scene, witness));
+  const signs =
+    logged.length > 0
+      ? logged
+      : scene.witnesses.flatMap((witness) => measuredBlocks(scene, witness));
+  if (signs.length === 0) return [];
+  const members = [...new Set(signs.map(({ witness }) => witness))];
   return [
     {
       id: 'blocking-defrag',
       title: `A defragmentation blocked ${namesText(members)}`,
-      confidence: blocks.length > 0 ? 'certain' : 'likely',
-      share: busy.length > 0 ? 1 : shareOf(scene, millis),
-      evidence: [
-        ...blocks.slice(0, MAX_NAMED_EVENTS).map(({ witness, event }) => eventText(witness, event)),
-        ...busy.map(({ name }) => `${name} is defragmenting now`),
+      confidence: logged.length > 0 ? 'certain' : 'likely',
+      at: members,
+      isMinor: sum(signs.map(({ share }) => share)) < MINOR_SHARE,
+      evidence: signs.slice(0, MAX_NAMED_EVENTS).map(({ text }) => text),
+      next: [
+        {
+          text: 'etcd serves nothing while it defragments. Do it at a quiet time, one member after the other, and only when it frees much space',
+        },
       ],
-      next: [{ text: DEFRAGMENT_WITH_CARE }],
     },
   ];
 };
 
-/** Without logs, suspects long defragmentations that the metrics have counted. */
-export const pastDefragmentation: Detector = (scene) =>
-  scene.witnesses.flatMap(({ name, sinceStart = {}, live }) => {
-    const { count, seconds } = tailOf(sinceStart, DEFRAGMENTATIONS, 1);
-    if (scene.facts.slowness || live || shareOf(scene, 1000 * seconds) < 0.3) return [];
-    return {
-      id: 'blocking-defrag',
-      title: `A defragmentation blocked ${name}`,
-      confidence: 'likely',
-      share: 0.8,
-      evidence: [`${name}: ${many(count, 'defragmentation')} took over 1 s since it started`],
-      next: [{ text: DEFRAGMENT_WITH_CARE }],
-    };
+function loggedBlocks(scene: Scene, witness: Witness): Sign[] {
+  return witness.events.flatMap((event) => {
+    const millis = overlapOf(scene, event);
+    if (event.kind !== 'defragmentation' || millis < STALL_MILLIS / 2) return [];
+    // If it blocks, some request waits for a good part of it.
+    if (longestRequestIn(witness.tally) < Math.min(millis / 2, STALL_MILLIS)) return [];
+    return { witness, text: eventText(witness, event), share: shareOf(scene, millis) };
   });
+}
 
-const BACKGROUND_WORK = {
-  compaction: 'Compact more often, so that each compaction has fewer revisions to remove',
-  snapshot: "Take snapshots from a follower, and save them to another disk than etcd's",
+function measuredBlocks(scene: Scene, witness: Witness): Sign[] {
+  const { name, span, live, hasLog } = witness;
+  if (live?.metrics?.last.etcd_disk_defrag_inflight)
+    return [{ witness, text: `${name} is defragmenting now`, share: 1 }];
+  const seconds = span.increase('defragmentationSeconds');
+  const share = measuredShare(scene, witness, seconds);
+  if (!(share >= MAJOR_SHARE) || (hasLog && witness.source === 'totals')) return [];
+  return [
+    {
+      witness,
+      text: `${name} defragmented for ${durationText(1000 * seconds)}${whenText(witness)}`,
+      share,
+    },
+  ];
+}
+
+export const compaction: Detector = (scene) => {
+  const signs = scene.witnesses.flatMap((witness) => {
+    const text = loggedCompactions(scene, witness) ?? measuredCompactions(scene, witness);
+    return text === undefined ? [] : { witness, text };
+  });
+  if (signs.length === 0) return [];
+  const members = signs.map(({ witness }) => witness);
+  return [
+    {
+      id: 'slow-maintenance',
+      title: `Compaction slowed ${namesText(members)}`,
+      confidence: 'likely',
+      at: members,
+      evidence: signs.map(({ witness, text }) => `${witness.name}: ${text}`),
+      next: [
+        {
+          text: 'Requests wait for each batch of a compaction. Lower --compaction-batch-limit (before etcd 3.6, --experimental-compaction-batch-limit), or compact more often',
+        },
+      ],
+    },
+  ];
 };
 
-/** Suspects work that does not block, if the slowness began and ended with it. */
-export const backgroundWork: Detector = (scene) =>
-  Object.entries(BACKGROUND_WORK).flatMap(([kind, text]): Explanation[] => {
-    const found = scene.witnesses.flatMap((witness) =>
-      witness.events
-        .filter((event) => event.kind === kind)
-        .filter((event) => {
-          const longer = Math.max(scene.end - scene.start, event.end - event.start);
-          return overlap(scene, event) >= 0.6 * longer;
-        })
-        .slice(0, 1)
-        .map((event) => ({ witness, event })),
-    );
-    if (found.length === 0) return [];
-    return [
-      {
-        id: 'slow-maintenance',
-        title: `A ${kind} slowed ${namesText(found.map(({ witness }) => witness))}`,
-        confidence: 'likely',
-        share: 0.8,
-        evidence: found.map(({ witness, event }) => eventText(witness, event)),
-        next: [{ text }],
-      },
-    ];
-  });
-
-function overlap(scene: Scene, event: MemberEvent): number {
-  return Math.min(scene.end, event.end) - Math.max(scene.start, event.start);
+function loggedCompactions(scene: Scene, { tally }: Witness): string | undefined {
+  const compactions = measureOf(tally, 'compaction');
+  const slowMillis = measureOf(tally, 'slowInCompaction').total;
+  const share = shareOf(scene, slowMillis);
+  // A short stall falls into a long compaction by chance.
+  if (share < COINCIDENT_SHARE || slowMillis < MAJOR_SHARE * compactions.total) return undefined;
+  return `${Math.round(100 * share)}% of the slow time fell into ${many(compactions.count, 'compaction')} of ${rangeText(compactions)}`;
 }
+
+function measuredCompactions(scene: Scene, witness: Witness): string | undefined {
+  const { span, source, during, before } = witness;
+  const seconds = (during.compaction - either(before.compaction, 0)) * span.seconds;
+  if (source === 'totals' || !(measuredShare(scene, witness, seconds) >= COINCIDENT_SHARE))
+    return undefined;
+  return `compactions held the database for ${durationText(1000 * seconds)}${whenText(witness)}`;
+}
+
+export const snapshot: Detector = (scene, found) => {
+  const coincides = (event: MemberEvent): boolean =>
+    event.kind === 'snapshot' &&
+    overlapOf(scene, event) >=
+      COINCIDENT_SHARE * Math.max(scene.end - scene.start, event.end - event.start);
+  const members = scene.witnesses.filter(({ events }) => events.some(coincides));
+  // Beside another cause, the snapshot is named among the things that happened meanwhile.
+  if (members.length === 0 || found.some(({ isMinor }) => !isMinor)) return [];
+  return [
+    {
+      id: 'slow-maintenance',
+      title: `A snapshot slowed ${namesText(members)}`,
+      confidence: 'likely',
+      at: members,
+      evidence: members.flatMap((each) =>
+        each.events
+          .filter(coincides)
+          .slice(0, 1)
+          .map((event) => eventText(each, event)),
+      ),
+      next: [{ text: "Take snapshots from a follower, and save them to another disk than etcd's" }],
+    },
+  ];
+};
 
 function eventText({ name }: Witness, { kind, start, end, bytes, client }: MemberEvent): string {
   const size = bytes ? `, ${kind === 'snapshot' ? 'sent' : 'freed'} ${humanizeBytes(bytes)}` : '';

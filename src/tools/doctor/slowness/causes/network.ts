@@ -1,111 +1,139 @@
-/** Finds slow or broken links between the members. It is asked only if nothing else was measured. */
+/** Finds links between the members that were slow or broken, and members that fell behind. */
 
-import { tailOf } from '../../metrics.js';
+import { CHANGE_FACTOR } from '../../series/baseline.js';
+import { either, SIGNALS } from '../../series/signals.js';
 import type { Step } from '../../verdict.js';
-import { measureOf, merged, requestsIn } from '../digest/tally.js';
-import { hasFastDisk } from './disk.js';
-import { FSYNCS, gaugeNow, observedNow, ROUND_TRIPS, slowReadsOf } from './live-sample.js';
-import { type Detector, type Scene, shareOf, type Witness } from './scene.js';
-import { many, namesText } from './wording.js';
+import { measureOf } from '../digest/tally.js';
+import { hadFastDisk } from './disk.js';
+import { slowReadsOf } from './probes.js';
+import {
+  type Detector,
+  type Explanation,
+  isExplained,
+  MAJOR_SHARE,
+  type Witness,
+  wasBusy,
+  wasIdle,
+} from './scene.js';
+import { durationText, many, namesText, whenText } from './wording.js';
 
-/** A bucket limit. A follower's request needs up to four round trips, and is then slow. */
-const SLOW_ROUND_TRIP_SECONDS = 0.0256;
-const FAST_SYNC_MILLIS = 25;
-const MIN_REQUESTS = 20;
+/** A paused member's connections all time out when it wakes. One that runs keeps on reporting it. */
+const KEPT_TRYING_MILLIS = 4000;
+/** More than the round trips to one of two peers, also if those were counted once more. */
+const MOST = 2 / 3;
 
-const STEPS: readonly Step[] = [
-  { text: "Measure round trips and packet loss between the members' machines, with ping or mtr" },
-  {
-    text: 'Every write and linearizable read needs such a round trip. Keep the members in one region, on links that other traffic does not fill',
-  },
-];
+/** The round trips from one member to its peers. */
+interface Links extends Pick<Witness, 'source'> {
+  readonly witness: Witness;
+  readonly seconds: number;
+  /** A follower's request needs up to four, so it is slow if each takes over 25 ms. */
+  readonly slowShare: number;
+}
 
-export const slowNetwork: Detector = (scene) => {
-  if (scene.isAlone) return [];
-  const roundTrips = scene.witnesses.flatMap((witness) => slowRoundTrips(scene, witness));
-  const now = onlyPeersAreSlowNow(scene);
-  const logged = onlyRaftWasSlow(scene);
-  if (roundTrips.length + now.length + logged.length === 0) return [];
-  const isCertain = roundTrips.length > 0 && now.length > 0;
+const MEASURE_LINKS: Step = {
+  text: "Measure round trips and packet loss between the members' machines, with ping or mtr",
+};
+
+export const slowNetwork: Detector = (scene, found) => {
+  const { witnesses } = scene;
+  // etcd times a request to its peer, which is also slow if either process is busy or paused.
+  const isDistorted =
+    witnesses.some(
+      (each) => wasBusy(scene, each) || each.during.lateHeartbeats >= SIGNALS.lateHeartbeats.floor,
+    ) || found.some(({ id }) => id === 'member-paused');
+  const links = witnesses.map(linksOf).filter(({ witness, seconds }) => {
+    const usual = witness.before.roundTrip;
+    // A distance that is always there explains nothing new.
+    const isNews = Number.isNaN(usual) ? found.length === 0 : seconds >= CHANGE_FACTOR * usual;
+    return seconds > 0 && isNews && wasIdle(scene, witness);
+  });
+  // One peer that does not run spoils up to half of the round trips of the others, but not its own.
+  const areAllFar =
+    links.length >= Math.max(witnesses.length, 3) &&
+    links.every(({ slowShare }) => slowShare >= MAJOR_SHARE);
+  const far = links.filter(({ slowShare }) => areAllFar || slowShare > MOST);
+  if (isDistorted || far.length === 0) return [];
   return [
     {
       id: 'slow-network',
       title: 'The network between the members was slow',
-      confidence: isCertain ? 'certain' : 'likely',
-      // Pauses lengthen the round trips too, so by themselves these weigh less than other signs.
-      share: now.length + logged.length > 0 ? 0.9 : 0.25,
-      evidence: [...roundTrips, ...now, ...logged],
-      next: STEPS,
-    },
-  ];
-};
-
-/** A peer that has ended refuses connections. If they time out, its machine or the link is gone. */
-export const brokenLinks: Detector = ({ witnesses }) => {
-  const cutOff = witnesses.filter(({ tally }) => measureOf(tally, 'peerTimeout').count > 1);
-  if (cutOff.length === 0) return [];
-  return [
-    {
-      id: 'slow-network',
-      title: `${namesText(cutOff)} lost contact with peers: the network failed, or a peer's machine stood still`,
-      confidence: 'likely',
-      share: 0.95,
-      evidence: cutOff.map(
-        ({ name, tally }) =>
-          `${name}: ${many(measureOf(tally, 'peerTimeout').count, 'connection')} or probes to peers timed out or found no route`,
+      confidence: far.some(
+        ({ witness, source }) => source !== 'totals' && slowReadsOf(witness.live).length > 0,
+      )
+        ? 'certain'
+        : 'likely',
+      at: far.map(({ witness }) => witness),
+      evidence: far.map(
+        (each) =>
+          `${each.witness.name}: round trips to its peers took ${durationText(1000 * each.seconds)} on average${whenText(each)}`,
       ),
       next: [
-        { text: "Add all members' logs with --log: a member that was only cut off kept logging" },
-        ...STEPS.slice(0, 1),
+        MEASURE_LINKS,
+        {
+          text: 'Every write and linearizable read needs such a round trip. Keep the members in one region, on links that other traffic does not fill',
+        },
       ],
     },
   ];
 };
 
-function slowRoundTrips({ witnesses }: Scene, { name, sinceStart = {} }: Witness): string[] {
-  const tailTo = ({ memberId }: Witness, seconds: number) =>
-    tailOf(sinceStart, ROUND_TRIPS, seconds, `To="${memberId}"`);
-  const isSlow = (peer: Witness, seconds: number): boolean => tailTo(peer, seconds).share >= 0.25;
-  const far = witnesses.filter((peer) => isSlow(peer, SLOW_ROUND_TRIP_SECONDS));
-  if (far.length === 0) return [];
-  let seconds = SLOW_ROUND_TRIP_SECONDS;
-  while (far.every((peer) => isSlow(peer, 2 * seconds))) seconds *= 2;
-  return [
-    `${name}: at least a quarter of the round trips to ${namesText(far)} took over ${Math.floor(1000 * seconds)} ms`,
-  ];
-}
-
-function onlyPeersAreSlowNow({ witnesses, facts }: Scene): string[] {
-  const probed = witnesses.filter(({ live }) => live?.probes && live.metrics);
-  const isDiskIdleOrFast = ({ live }: Witness): boolean => {
-    const { count, meanMillis } = observedNow(live, FSYNCS);
-    // A disk that hangs completes no sync at all.
-    if (count === 0) return gaugeNow(live, 'etcd_server_proposals_pending') === 0;
-    return meanMillis < FAST_SYNC_MILLIS;
+function linksOf(witness: Witness): Links {
+  // etcd records a round trip every 30 s, so the doctor's own sample seldom has one.
+  const totals = witness.source === 'sample' ? witness.totals : undefined;
+  const span = totals ?? witness.span;
+  return {
+    witness,
+    source: totals === undefined ? witness.source : 'totals',
+    seconds: SIGNALS.roundTrip.valueIn(span),
+    slowShare: 1 - span.increase('roundTripsUpTo25ms') / span.increase('roundTrips'),
   };
-  const voters = facts.members.filter(({ isLearner }) => !isLearner);
-  const slow = probed.filter(({ live }) => slowReadsOf(live).length > 1);
-  if (slow.length === 0 || probed.length < voters.length) return [];
-  if (!probed.every(isDiskIdleOrFast)) return [];
-  return [`reads that need a quorum are slow at ${namesText(slow)}, but no disk or process is`];
 }
 
-/** A slow disk or process leaves late heartbeats or slow applies in some log. A slow link does not. */
-function onlyRaftWasSlow(scene: Scene): string[] {
-  const { witnesses } = scene;
-  const all = merged(witnesses.map(({ tally }) => tally));
-  const requestMillis = measureOf(all, 'read').total + measureOf(all, 'write').total;
-  const seen = witnesses.filter((each) => each.hasLog || hasFastDisk(scene, each));
-  const fits =
-    witnesses.filter(({ hasLog }) => hasLog).length > 1 &&
-    seen.length === witnesses.length &&
-    requestsIn(all) >= MIN_REQUESTS &&
-    measureOf(all, 'failure').count < 0.01 * requestsIn(all) &&
-    measureOf(all, 'raftWait').total >= 0.9 * requestMillis &&
-    measureOf(all, 'apply').count < 0.02 * requestsIn(all) &&
-    shareOf(scene, measureOf(all, 'heartbeatGap').total + measureOf(all, 'fsync').total) < 0.1;
-  if (!fits) return [];
+/** A peer that has ended refuses connections. If they time out although all run, a link is gone. */
+export const brokenLinks: Detector = ({ witnesses }) => {
+  const timeoutsOf = ({ tally }: Witness) => measureOf(tally, 'peerTimeout');
+  const haveAllTried = witnesses.every((each) => timeoutsOf(each).total >= KEPT_TRYING_MILLIS);
+  // Two logs may be those of the survivors.
+  if (witnesses.length < 3 || !haveAllTried) return [];
   return [
-    `the requests waited for agreement among the members, while ${namesText(seen)} showed hardly any sign of a slow disk or process`,
+    {
+      id: 'slow-network',
+      title: `${namesText(witnesses)} kept running, but lost contact with peers`,
+      confidence: 'likely',
+      at: witnesses,
+      evidence: witnesses.map(
+        (each) =>
+          `${each.name}: ${many(timeoutsOf(each).count, 'connection')} or probes to peers timed out or found no route`,
+      ),
+      next: [MEASURE_LINKS],
+    },
   ];
-}
+};
+
+/** Names a member that did not get the entries that the others had committed. */
+export const laggingMember: Detector = (scene, found) =>
+  scene.witnesses.flatMap((witness): Explanation[] => {
+    const { name, span } = witness;
+    const entries = span.highest('unreceivedEntries');
+    // The last entries of a leader that stands still reach nobody. Those are no second's worth.
+    const perSecond = scene.witnesses.map((each) => either(each.span.rate('committedIndex'), 0));
+    if (!(entries > Math.max(...perSecond)) || isExplained(witness, found) || !hadFastDisk(witness))
+      return [];
+    return [
+      {
+        id: 'member-lags',
+        title: `${name} fell behind the other members, and its clients waited for it to catch up`,
+        confidence: 'certain',
+        at: [witness],
+        evidence: [
+          `${name} lacked at least ${many(entries, 'committed entry', 'committed entries')}, while its disk was fast`,
+        ],
+        next: [
+          {
+            text: `Measure the bandwidth and packet loss from the leader to ${name}: that link must carry every write`,
+          },
+          { text: 'Until it has caught up, send its clients to the other members' },
+        ],
+      },
+    ];
+  });

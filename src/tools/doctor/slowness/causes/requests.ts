@@ -1,12 +1,18 @@
-/** Finds the requests that caused an incident, among the many that only waited. */
+/**
+ * Finds the requests that caused an incident, among the many that a log has because they waited.
+ * A request is blamed for no more time than its size accounts for.
+ */
 
 import { humanizeBytes } from '../../../../base/go-format.js';
+import { either } from '../../series/signals.js';
 import type { RequestShape } from '../../slowness-facts.js';
 import type { Step } from '../../verdict.js';
-import { byCost, measureOf, merged } from '../digest/tally.js';
+import { byCost, merged } from '../digest/tally.js';
+import { LOADS } from './load.js';
 import {
   type Detector,
   type Explanation,
+  MAJOR_SHARE,
   type Scene,
   shareOf,
   sum,
@@ -22,24 +28,21 @@ import {
   shapeText,
 } from './wording.js';
 
-/** Even a loaded member reads this much per ms. Time beyond that was spent waiting for a lock. */
-const SLOWEST_READING = { bytes: 10_000, keys: 20 };
-const HUGE_RESPONSE_BYTES = 10e6;
+/** Even a loaded member does this much per ms. Time beyond that was spent waiting. */
+const SLOWEST_PACE = { bytes: 10_000, readKeys: 20, countedKeys: 2000, deletedKeys: 20 };
+/** A bcrypt hash at etcd's default cost. */
+const LOGIN_MILLIS = 60;
+/** Such lists do harm beyond their own time: the member holds several copies, and must send them. */
+const HUGE_LISTS = { bytes: 10e6, count: 3, share: 0.05 };
 const MAX_NAMED_SHAPES = 3;
-/** etcd logs at most 100 equal messages per second, so a higher rate cannot be demanded. */
-const FLOOD_PER_SECOND = 90;
 
 /** Returns the time that large reads took themselves. */
 function readingMillis(shape: RequestShape): number {
   const { operation, isHeavy, durations, waitMillis, bytes, maxKeys } = shape;
   if (operation !== 'list' || !isHeavy) return 0;
   const plausible =
-    bytes / SLOWEST_READING.bytes + (durations.count * maxKeys) / SLOWEST_READING.keys;
+    bytes / SLOWEST_PACE.bytes + (durations.count * maxKeys) / SLOWEST_PACE.readKeys;
   return Math.min(durations.total - waitMillis, plausible);
-}
-
-function isHuge({ bytes, durations }: RequestShape): boolean {
-  return bytes / durations.count >= HUGE_RESPONSE_BYTES;
 }
 
 export const largeLists: Detector = (scene) => {
@@ -48,132 +51,100 @@ export const largeLists: Detector = (scene) => {
   if (worst === undefined) return [];
   const ownMillis = sum(shapes.map(readingMillis));
   const share = shareOf(scene, ownMillis);
-  const isHabit = isHuge(worst) && worst.durations.count >= 3;
-  if (share < (isHabit ? 0.05 : 0.3)) return [];
-  const didWork = ownMillis >= 0.5 * sum(shapes.map(({ durations }) => durations.total));
+  const isHuge = worst.bytes / worst.durations.count >= HUGE_LISTS.bytes;
+  const isHabit = isHuge && worst.durations.count >= HUGE_LISTS.count;
+  if (share < (isHabit ? HUGE_LISTS.share : MAJOR_SHARE)) return [];
+  const didWork = ownMillis >= sum(shapes.map(({ durations }) => durations.total)) / 2;
   return [
     {
       id: 'large-reads',
       title: `Large ${shapeText(worst)} loaded ${namesText(members)}`,
-      confidence: isHuge(worst) && didWork && share >= 0.3 ? 'certain' : 'likely',
-      share: didWork ? share : share / 2,
+      confidence: isHuge && didWork && share >= MAJOR_SHARE ? 'certain' : 'likely',
+      at: members,
+      isMinor: share < MAJOR_SHARE,
       evidence: shapes.slice(0, MAX_NAMED_SHAPES).map(evidenceOf),
       next: readSteps(worst),
     },
   ];
 };
 
-/** etcd visits every key of a range, even if the response has only a count or one page. */
-export const largeScans: Detector = (scene) => {
-  const { shapes, members } = select(
-    scene,
-    ({ isHeavy, durations, storeMillis }) =>
-      !isHeavy && durations.count >= 5 && storeMillis >= 0.8 * durations.total,
-  );
-  const [worst] = shapes;
-  const share = shareOf(scene, sum(shapes.map(({ storeMillis }) => storeMillis)));
-  if (worst === undefined || share < 0.7) return [];
-  return [
-    {
-      id: 'large-reads',
-      title: `The ${shapeText(worst)} visited very many keys on ${namesText(members)}`,
-      confidence: 'likely',
-      share: 0.45,
-      evidence: [evidenceOf(worst), 'they spent that time in the store, not waiting for Raft'],
-      next: [
-        {
-          text: 'etcd visits all keys of a range for each count or page. Delete those that are not needed, or read narrower ranges',
-        },
-      ],
-    },
-  ];
-};
+/** A kind of request, and the most time that such requests can have taken by themselves. */
+interface CostlyRequest extends Pick<Explanation, 'id'> {
+  readonly ownMillis: (shape: RequestShape, witness: Witness) => number;
+  readonly title: (requests: string, members: string) => string;
+  readonly advice: string;
+}
 
-/** Entries are applied one at a time, so one that deletes many keys holds up all others. */
-export const largeDeletions: Detector = (scene) =>
-  (['revoke', 'delete'] as const).flatMap((operation) => {
-    const { shapes, members } = select(
-      scene,
-      (shape, { tally, events }) =>
-        shape.operation === operation &&
-        // Any entry is slow to apply while the disk stalls or the database is defragmented.
-        shape.durations.total >= 0.4 * measureOf(tally, 'apply').total &&
-        shape.durations.max >= measureOf(tally, 'apply').max &&
-        measureOf(tally, 'fsync').count === 0 &&
-        events.every(({ kind }) => kind !== 'defragmentation'),
-    );
-    // Every member applies the same entries, so those of one are all there are.
-    const own = members[0]?.tally.shapes.filter((shape) => shape.operation === operation);
-    const [worst] = byCost(own ?? shapes);
-    const share = shareOf(scene, worst?.durations.total ?? 0);
-    if (worst === undefined || share < 0.3) return [];
-    const found = { confidence: 'likely', share, evidence: [evidenceOf(worst)] } as const;
-    if (operation === 'delete') {
-      const title = `The ${shapeText(worst)} held up ${namesText(members)}`;
-      const text = 'Delete large ranges in parts of a few thousand keys';
-      return { ...found, id: 'expensive-requests', title, next: [{ text }] };
-    }
-    const title = `A lease with very many keys ended, and held up ${namesText(members)}`;
-    const text =
-      'All keys of a lease are deleted in one step. Spread them over more leases, which end at different times';
-    return { ...found, id: 'large-lease', title, next: [{ text }] };
-  });
+const COSTLY_REQUESTS: readonly CostlyRequest[] = [
+  {
+    id: 'large-reads',
+    ownMillis: ({ operation, isHeavy, durations, rangeKeys }) =>
+      !isHeavy && (operation === 'count' || operation === 'list')
+        ? (durations.count * rangeKeys) / SLOWEST_PACE.countedKeys
+        : 0,
+    title: (requests, members) => `The ${requests} visited very many keys on ${members}`,
+    advice: LOADS.scans.advice,
+  },
+  {
+    id: 'expensive-requests',
+    ownMillis: (shape, witness) =>
+      shape.operation === 'delete' ? deletingMillis(shape, witness) : 0,
+    title: (requests, members) => `The ${requests} held up ${members}`,
+    advice: 'Delete large ranges in parts of a few thousand keys',
+  },
+  {
+    id: 'large-lease',
+    ownMillis: (shape, witness) =>
+      shape.operation === 'revoke' ? deletingMillis(shape, witness) : 0,
+    title: (_, members) => `Leases with very many keys ended, and held up ${members}`,
+    advice:
+      'All keys of a lease are deleted in one step. Spread them over more leases, which end at different times',
+  },
+  {
+    id: 'expensive-requests',
+    ownMillis: ({ operation, isHeavy, bytes }) =>
+      operation === 'write' && isHeavy ? bytes / SLOWEST_PACE.bytes : 0,
+    title: (requests, members) => `Large ${requests} loaded ${members}`,
+    advice: LOADS.receivedBytes.advice,
+  },
+  {
+    id: 'expensive-requests',
+    ownMillis: ({ operation, durations }) =>
+      operation === 'authenticate' ? LOGIN_MILLIS * durations.count : 0,
+    title: (requests, members) => `Many ${requests} loaded ${members}`,
+    advice: LOADS.logins.advice,
+  },
+];
 
-const COSTLY_CALLS = {
-  write:
-    'Keep values small: each write sends the whole value to every member, and to its disk twice',
-  authenticate:
-    'Each login computes a bcrypt hash. Make the clients keep their connections and tokens, or use client certificates',
-};
+/** Any deletion waits for a commit. No line has the number of a lease's keys, but the metrics do. */
+function deletingMillis({ rangeKeys }: RequestShape, { span, during, before }: Witness): number {
+  const counted = (during.deletes - either(before.deletes, 0)) * span.seconds;
+  return Math.max(rangeKeys, either(counted, 0)) / SLOWEST_PACE.deletedKeys;
+}
 
-/** Suspects large writes and logins if they make up much of the slow calls. */
-export const costlyCalls: Detector = (scene) =>
-  Object.entries(COSTLY_CALLS).flatMap(([operation, text]): Explanation[] => {
-    const { shapes, members } = select(
-      scene,
-      (shape, { tally }) =>
-        shape.isHeavy &&
-        shape.operation === operation &&
-        shape.durations.count >= Math.max(10, 0.3 * measureOf(tally, 'call').count),
-    );
-    const [worst] = shapes;
-    if (worst === undefined) return [];
-    const title = `${operation === 'write' ? 'Large' : 'Many'} ${shapeText(worst)} loaded ${namesText(members)}`;
-    const evidence = [evidenceOf(worst)];
+export const costlyRequests: Detector = (scene) =>
+  COSTLY_REQUESTS.flatMap(({ id, ownMillis, title, advice }): Explanation[] => {
+    const { shapes, members } = select(scene, (shape, witness) => {
+      const millis = Math.min(ownMillis(shape, witness), shape.durations.total - shape.waitMillis);
+      return shareOf(scene, millis) >= MAJOR_SHARE;
+    });
+    const [all] = shapes;
+    if (all === undefined) return [];
+    // Every member applies the same deletions, so those of one are all there are.
+    const isDeletion = all.operation === 'delete' || all.operation === 'revoke';
+    const own = members[0]?.tally.shapes.filter(({ operation }) => operation === all.operation);
+    const [worst = all] = isDeletion ? byCost(own ?? []) : [];
     return [
       {
-        id: 'expensive-requests',
-        title,
+        id,
+        title: title(shapeText(worst), namesText(members)),
         confidence: 'likely',
-        share: 0.7,
-        evidence,
-        next: [{ text }],
+        at: members,
+        evidence: [evidenceOf(worst)],
+        next: [{ text: advice }],
       },
     ];
   });
-
-/** Suspects the sheer number of writes, if nearly all go to one prefix and nothing else fits. */
-export const writeFlood: Detector = (scene) => {
-  const { shapes, members } = select(
-    scene,
-    ({ operation, durations }, { tally }) =>
-      operation === 'write' &&
-      durations.count >= 0.7 * measureOf(tally, 'call').count &&
-      durations.count >= FLOOD_PER_SECOND * Math.max(tally.slowMillis / 1000, 5),
-  );
-  const [worst] = shapes;
-  if (worst === undefined) return [];
-  return [
-    {
-      id: 'expensive-requests',
-      title: `A flood of ${shapeText(worst)} loaded ${namesText(members)}`,
-      confidence: 'likely',
-      share: 0.4,
-      evidence: [evidenceOf(worst)],
-      next: [{ text: 'Find the client that writes these keys, and limit its rate or concurrency' }],
-    },
-  ];
-};
 
 /** Returns the chosen shapes, added up over the members and the costliest first, and who had them. */
 function select(
@@ -188,7 +159,8 @@ function select(
 }
 
 function evidenceOf(shape: RequestShape): string {
-  const { durations, bytes, maxKeys, first, last, clients, prefix } = shape;
+  const { durations, bytes, first, last, clients, prefix } = shape;
+  const maxKeys = Math.max(shape.maxKeys, shape.rangeKeys);
   const interval = (last - first) / Math.max(durations.count - 1, 1);
   const parts = [
     `${countedShapeText(shape)}${resourceOf(prefix) ? ` (${prefix})` : ''} took ${rangeText(durations)}`,

@@ -1,10 +1,13 @@
 /** Words for the times, durations and requests of incidents. Times are in the local zone. */
 
 import { nounFor } from '../../../../base/counted.js';
+import { humanizeBytes } from '../../../../base/go-format.js';
 import { directoryOf, resourceAt } from '../../../decoding/object-key.js';
 import { timeText } from '../../../sources/time/moment.js';
+import type { Signal } from '../../series/signals.js';
 import type { Durations, Operation, RequestShape } from '../../slowness-facts.js';
 import { REGISTRY_PREFIXES } from '../digest/request-text.js';
+import type { Witness } from './scene.js';
 
 const OPERATIONS: Readonly<Record<Operation, string>> = {
   get: 'read',
@@ -78,4 +81,18 @@ export function shapeText({ operation, prefix, isPaginated, durations }: Request
 
 export function countedShapeText(shape: RequestShape): string {
   return `${shape.durations.count.toLocaleString('en-US')} ${shapeText(shape)}`;
+}
+
+/** Completes a sentence about a member's metrics, if they cover another time than the incident. */
+export function whenText({ source }: Pick<Witness, 'source'>): string {
+  if (source === 'sample') return ' while the doctor watched';
+  return source === 'totals' ? ' since it started' : '';
+}
+
+export function valueText(value: number, unit: Signal['unit']): string {
+  if (unit === 'bytes') return humanizeBytes(Math.round(value));
+  if (unit === 'seconds') return value < 0.001 ? '<1 ms' : durationText(1000 * value);
+  if (unit === 'share') return `${Math.round(100 * Math.min(value, 1))}%`;
+  const digits = value < 1 ? 2 : value < 10 ? 1 : 0;
+  return value.toLocaleString('en-US', { maximumFractionDigits: digits });
 }

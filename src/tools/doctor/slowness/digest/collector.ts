@@ -2,16 +2,18 @@
 
 import type { LogRecord, MemberLog } from '../../server-log/record.js';
 import type { Episode, SlownessFacts, TimeRange } from '../../slowness-facts.js';
+import type { Period } from '../runs.js';
 import { type Line, translated } from './capnslog.js';
 import { episodesOf } from './episodes.js';
+import { loggedSeries } from './logged-series.js';
 import { MemberEvents } from './member-events.js';
 import { clientOf, MemberRequests } from './member-requests.js';
 import { measureOf, requestsIn } from './tally.js';
-import { type Slot, Timeline } from './timeline.js';
+import { Timeline } from './timeline.js';
 
 /** The resolution of charts. */
 const COLUMNS = 120;
-const MAX_EPISODES = 200;
+export const MAX_EPISODES = 200;
 const MAX_CHARTED_EVENTS = 1000;
 
 interface Member {
@@ -56,7 +58,10 @@ export class SlownessCollector {
    */
   finish(readAt: number): SlownessFacts | undefined {
     const members = [...this.#members];
-    for (const [, member] of members) this.#digestCutLine(member);
+    for (const [, member] of members) {
+      this.#digestCutLine(member);
+      member.requests.settleCompaction();
+    }
     const times = members.flatMap(([log]) => [log.firstTime ?? [], log.lastTime ?? []].flat());
     if (times.length === 0) return undefined;
     const { slots } = this.#timeline;
@@ -70,6 +75,12 @@ export class SlownessCollector {
     );
     // The last one may still be going on.
     const kept = episodes.filter((each) => worst.has(each) || each === episodes.at(-1));
+    const seriesMakers = members.map(([log, member], at) => {
+      const tallies = slots.filter((slot) => slot.member === at).map(({ tally }) => tally);
+      const covered = { start: Math.max(log.firstTime ?? start, start), end };
+      const { all } = member.events;
+      return (episode: Episode) => loggedSeries(episode, tallies, all, covered);
+    });
     return {
       start,
       end,
@@ -85,11 +96,11 @@ export class SlownessCollector {
         lastTime: log.lastTime ?? end,
         slowRequests: columnsOf(
           slots.filter((slot) => slot.member === at),
-          start,
-          end,
+          ({ tally }) => requestsIn(tally),
+          { start, end },
         ),
       })),
-      episodes: kept,
+      episodes: kept.map((each) => ({ ...each, series: seriesMakers.map((make) => make(each)) })),
       omittedEpisodes: episodes.length - kept.length,
       events: events
         .filter((event) => event.end >= start && event.start <= end)
@@ -146,16 +157,20 @@ export function costOf({ tallies }: Episode): number {
 }
 
 /** Spreads the requests of each slot evenly over the columns that it touches, as whole numbers. */
-function columnsOf(slots: readonly Slot[], start: number, end: number): number[] {
+export function columnsOf<T extends Period>(
+  slots: readonly T[],
+  requestsOf: (slot: T) => number,
+  { start, end }: Period,
+): number[] {
   const columns: number[] = Array(COLUMNS).fill(0);
   const columnAt = (time: number): number => {
     const column = Math.floor((COLUMNS * (time - start)) / Math.max(end - start, 1));
     return Math.min(Math.max(column, 0), COLUMNS - 1);
   };
-  for (const { tally } of slots) {
-    const first = columnAt(tally.start);
-    const width = columnAt(tally.end) - first + 1;
-    const upTo = (at: number): number => Math.round((requestsIn(tally) * at) / width);
+  for (const slot of slots) {
+    const first = columnAt(slot.start);
+    const width = columnAt(slot.end) - first + 1;
+    const upTo = (at: number): number => Math.round((requestsOf(slot) * at) / width);
     for (let at = 0; at < width; at++) {
       columns[first + at] = (columns[first + at] ?? 0) + upTo(at + 1) - upTo(at);
     }

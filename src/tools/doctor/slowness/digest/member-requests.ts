@@ -1,6 +1,7 @@
 /** Tallies the lines of one member that tell of slow requests, fsyncs, heartbeats and peers. */
 
 import type { Measure, RequestShape, Tally } from '../../slowness-facts.js';
+import { BusyTime } from './busy-time.js';
 import type { Line } from './capnslog.js';
 import {
   HEAVY_RESPONSE_BYTES,
@@ -17,6 +18,8 @@ import { addClient, addDuration, addMeasure, type ShapeKey, shapeIn } from './ta
 const SLOW_MILLIS = 100;
 /** The lines of one request, or of one late heartbeat to several followers, are this close. */
 const SAME_MOMENT_MILLIS = 100;
+/** A member that runs reports a peer that it cannot reach at least this often. */
+const PROBE_MILLIS = 6000;
 
 const RESPONSE = /range_response_count:(\d+).* size:(\d+)/;
 const FAILURE = /timed out|deadline exceeded|context canceled|leader changed|no leader/;
@@ -37,11 +40,15 @@ export function clientOf(line: Line): string | undefined {
 export class MemberRequests {
   readonly #tallyAt: (time: number, millis: number) => Tally;
   readonly #stalls = new Stalls();
-  /** The latest unbroken time with slow requests under way, and the end of the one before it. */
-  #busy = { from: 0, to: 0, earlierEnd: 0 };
+  readonly #busy = new BusyTime();
+  /** The tally of the latest slow request. */
+  #latest: Tally | undefined;
+  /** The latest compaction, while requests that waited for it may still be logged. */
+  #compaction: { readonly start: number; readonly end: number } | undefined;
   /** The latest slow list or deletion. Its other lines follow at once. */
   #recent: { readonly shapes: readonly RequestShape[]; readonly time: number } | undefined;
   #lastLateHeartbeat = 0;
+  #lastPeerTimeout = 0;
 
   constructor(tallyAt: (time: number, millis: number) => Tally) {
     this.#tallyAt = tallyAt;
@@ -94,7 +101,10 @@ export class MemberRequests {
     if (millis < SLOW_MILLIS || !TIMED_METHOD.test(method)) return;
     const tally = this.#addRequest('call', time, millis);
     const shape = this.#shapeOfCall(line, method, tally, time, millis);
-    if (shape !== undefined) addClient(shape, clientOf(line));
+    if (shape === undefined) return;
+    addClient(shape, clientOf(line));
+    // This is the number of keys in the whole range, also for a count, a page or a deletion.
+    shape.rangeKeys = Math.max(shape.rangeKeys, Number(line.field('response count')) || 0);
   }
 
   #shapeOfCall(
@@ -140,7 +150,12 @@ export class MemberRequests {
     } else if (LATE_READ_INDEX.test(message)) {
       addMeasure(this.#tallyAt(time, 0), 'lateReadIndex', 0);
     } else if (PEER_FAILURE.test(message) && NETWORK_ERROR.test(line.text)) {
-      addMeasure(this.#tallyAt(time, 0), 'peerTimeout', 0);
+      const gap = time - this.#lastPeerTimeout;
+      this.#lastPeerTimeout = time;
+      addMeasure(this.#tallyAt(time, 0), 'peerTimeout', gap <= PROBE_MILLIS ? gap : 0);
+    } else if (message === 'finished scheduled compaction') {
+      this.settleCompaction();
+      this.#compaction = { start: time - millisIn(line.field('took')), end: time };
     }
   }
 
@@ -153,24 +168,24 @@ export class MemberRequests {
   }
 
   #addRequest(measure: Measure, time: number, millis: number): Tally {
+    if (this.#compaction && time - millis > this.#compaction.end) this.settleCompaction();
     const tally = this.#tallyAt(time, millis);
+    this.#latest = tally;
     addMeasure(tally, measure, millis);
-    tally.slowMillis += this.#newlyBusyMillis(time - millis, time);
+    tally.slowMillis += this.#busy.add(time - millis, time);
     this.#stalls.ranAt(time - millis);
     return tally;
   }
 
-  /** Returns how much of a request's time no earlier request has covered. */
-  #newlyBusyMillis(from: number, to: number): number {
-    const busy = this.#busy;
-    if (from > busy.to || to < busy.earlierEnd) {
-      this.#busy = { from, to, earlierEnd: Math.min(busy.to, from) };
-      return to - from;
-    }
-    const before = busy.to - busy.from;
-    busy.from = Math.max(Math.min(busy.from, from), busy.earlierEnd);
-    busy.to = Math.max(busy.to, to);
-    return busy.to - busy.from - before;
+  /** Notes for how long requests were slow during the latest compaction. */
+  settleCompaction(): void {
+    if (this.#compaction === undefined) return;
+    const { start, end } = this.#compaction;
+    this.#compaction = undefined;
+    const millis = this.#busy.millisWithin(start, end);
+    if (this.#latest === undefined || millis === 0) return;
+    addMeasure(this.#latest, 'compaction', end - start);
+    addMeasure(this.#latest, 'slowInCompaction', millis);
   }
 
   #hasRecent(time: number): boolean {

@@ -60,6 +60,7 @@ export function shapeIn({ shapes }: Tally, key: ShapeKey): RequestShape {
     storeMillis: 0,
     bytes: 0,
     maxKeys: 0,
+    rangeKeys: 0,
     first: Number.MAX_SAFE_INTEGER,
     last: 0,
     clients: [],
@@ -124,6 +125,7 @@ function addShape(sum: RequestShape, shape: RequestShape): void {
   sum.storeMillis += shape.storeMillis;
   sum.bytes += shape.bytes;
   sum.maxKeys = Math.max(sum.maxKeys, shape.maxKeys);
+  sum.rangeKeys = Math.max(sum.rangeKeys, shape.rangeKeys);
   sum.first = Math.min(sum.first, shape.first);
   sum.last = Math.max(sum.last, shape.last);
   for (const client of shape.clients) addClient(sum, client);

@@ -1,6 +1,7 @@
 /** Keeps the tallies of all members over time. The longer the logs, the coarser it gets. */
 
 import type { Tally } from '../../slowness-facts.js';
+import type { Period } from '../runs.js';
 import { emptyTally, measureOf, merged } from './tally.js';
 
 const SLOT_MILLIS = 5000;
@@ -10,14 +11,16 @@ const MAX_SLOTS = 4000;
 /** Slots that are not notable are merged over this many times the width of the others. */
 const QUIET_WIDTHS = 16;
 
-export interface Slot {
+interface MemberTally {
   readonly member: number;
   readonly tally: Tally;
   /** Fixed when slots are merged, so that many quiet ones do not add up to a notable one. */
   readonly isNotable?: boolean;
 }
 
-export function isNotable(slot: Slot): boolean {
+export type Slot = MemberTally & Period;
+
+export function isNotable(slot: MemberTally): boolean {
   const { tally } = slot;
   return (
     slot.isNotable ??
@@ -28,13 +31,15 @@ export function isNotable(slot: Slot): boolean {
 }
 
 export class Timeline {
-  #closed: Slot[] = [];
+  #closed: MemberTally[] = [];
   /** The slot that each member is filling. */
-  readonly #open = new Map<number, Slot & { readonly opened: number }>();
+  readonly #open = new Map<number, MemberTally & { readonly opened: number }>();
   #widthMillis = SLOT_MILLIS;
 
   get slots(): Slot[] {
-    return [...this.#closed, ...this.#open.values()].sort((a, b) => a.tally.start - b.tally.start);
+    return [...this.#closed, ...this.#open.values()]
+      .map((slot) => ({ ...slot, start: slot.tally.start, end: slot.tally.end }))
+      .sort((a, b) => a.start - b.start);
   }
 
   /** Returns the tally for something that took `millis` and ended at `time`. */
@@ -67,7 +72,7 @@ export class Timeline {
   }
 }
 
-function mergedSlot(slots: readonly [Slot, ...Slot[]]): Slot {
+function mergedSlot(slots: readonly [MemberTally, ...MemberTally[]]): MemberTally {
   const [first] = slots;
   if (slots.length === 1) return first;
   const tally = merged(slots.map((slot) => slot.tally));

@@ -1,0 +1,89 @@
+/** Says what may have caused an incident whose cause was not measured, and what would decide. */
+
+import type { Cause } from '../../incident.js';
+import { FSYNCS, ROUND_TRIPS } from '../../series/readings.js';
+import { SIGNALS } from '../../series/signals.js';
+import type { Tally } from '../../slowness-facts.js';
+import { byCost, measureOf, merged } from '../digest/tally.js';
+import { hadFastDisk } from './disk.js';
+import { MAJOR_SHARE, type Scene, shareOf, type Witness, wasBusy, wasIdle } from './scene.js';
+import { many, namesText, rangeText, shapeText } from './wording.js';
+
+/** Requests only waited if Raft took this part of their time. */
+const WAITING_SHARE = 0.8;
+
+export function unexplained(scene: Scene): Cause {
+  const { witnesses, isAlone } = scene;
+  const all = merged(witnesses.map(({ tally }) => tally));
+  const hasFastLinks = witnesses.every(({ during }) => during.roundTrip < SIGNALS.roundTrip.floor);
+  const hasTimeouts = measureOf(all, 'peerTimeout').count > 0;
+  const candidates = [
+    ...(witnesses.every(hadFastDisk) ? [] : ['a slow disk']),
+    'a lack of CPU',
+    ...(isAlone || (hasFastLinks && !hasTimeouts) ? [] : ['the network between the members']),
+    ...(witnesses.every((each) => wasIdle(scene, each)) ? [] : ["the clients' load"]),
+    ...suspectRequests(scene, all),
+  ];
+  const requestMillis = measureOf(all, 'read').total + measureOf(all, 'write').total;
+  const haveWaited = measureOf(all, 'raftWait').total / requestMillis >= WAITING_SHARE;
+  const busy = witnesses.filter((each) => wasBusy(scene, each));
+  return {
+    id: 'slow-requests',
+    title: 'Requests were slow, and the evidence does not show why',
+    confidence: 'unknown',
+    evidence: [
+      ...(haveWaited ? ['they spent their time waiting for Raft, not on their own work'] : []),
+      ...(busy.length > 0 ? [`${namesText(busy)} used much CPU meanwhile`] : []),
+      ...witnesses.flatMap((witness) => clues(scene, witness)),
+      `candidates: ${candidates.join(', ')}`,
+    ],
+    next: [{ text: decidingStep(scene) }],
+  };
+}
+
+/** Returns the requests that took long by themselves, but may only have waited for a lock. */
+function suspectRequests(scene: Scene, { shapes }: Tally): string[] {
+  return byCost(shapes)
+    .filter(({ operation, isHeavy, durations, storeMillis }) => {
+      const millis = isHeavy && operation !== 'list' ? durations.total : storeMillis;
+      return shareOf(scene, millis) >= MAJOR_SHARE;
+    })
+    .slice(0, 1)
+    .map((shape) =>
+      shape.operation === 'revoke'
+        ? 'the end of a lease with very many keys'
+        : `the ${shapeText(shape)}`,
+    );
+}
+
+/** Returns what a member has logged that narrows the search, but has several possible causes. */
+function clues(scene: Scene, { name, tally }: Witness): string[] {
+  const gaps = measureOf(tally, 'heartbeatGap');
+  const timeouts = measureOf(tally, 'peerTimeout').count;
+  const texts: string[] = [];
+  if (shareOf(scene, gaps.total) >= MAJOR_SHARE) {
+    texts.push(
+      `${name}, the leader, sent no heartbeat for ${rangeText(gaps)}, ${many(gaps.count, 'time')}`,
+    );
+  }
+  if (timeouts > 1)
+    texts.push(
+      `${name} lost contact with peers: ${many(timeouts, 'connection')} timed out or found no route`,
+    );
+  return texts;
+}
+
+/** Asks only for a source that the user has not given. */
+function decidingStep({ facts, witnesses, isAlone }: Scene): string {
+  if (facts.slowness === undefined && facts.logs === undefined) {
+    return "Add every member's server log with --log: it has the slow requests themselves, with their keys and clients";
+  }
+  if (witnesses.some(({ source }) => source === 'history' || source === 'sample')) {
+    return "Look at the CPU use, throttling and memory pressure of the members' machines at that time";
+  }
+  if (facts.history === undefined) {
+    const network = isAlone ? '' : `, ${ROUND_TRIPS} a slow network`;
+    return `The metrics of that time decide: ${FSYNCS} shows a slow disk${network}, and process_cpu_seconds_total the load. Add --prometheus, and the doctor reads them`;
+  }
+  return 'The metrics that were read do not cover this incident. If Prometheus has that time, choose a period that includes it';
+}

@@ -1,0 +1,116 @@
+/** Reports the times at which the database was full. Other rules report that it still is. */
+
+import { humanizeBytes } from '../../../base/go-format.js';
+import type { Facts } from '../facts.js';
+import type { Cause, Incident } from '../incident.js';
+import { answering } from '../member-state.js';
+import { intervalsOf, Span } from '../series/span.js';
+import { type Scene, sceneOf } from './causes/scene.js';
+import { durationText, namesText } from './causes/wording.js';
+import { comparisonOf } from './comparison.js';
+import { reachesPresent } from './measured-periods.js';
+import { type Period, runsOf, spanOf } from './runs.js';
+import { type Track, tracksOf } from './tracks.js';
+
+/** etcd refuses a write that would exceed the quota, so the file may stay a little below it. */
+const FULL_SHARE = 0.9;
+
+interface Refusal extends Period {
+  readonly track: Track;
+  readonly quotaBytes: number;
+  readonly isLogged: boolean;
+  /** Whether its source does not show that it has ended. */
+  readonly isUnfinished: boolean;
+}
+
+export function quotaIncidents(facts: Facts): Incident[] {
+  const servers = answering(facts);
+  const isRaised = servers.some(({ status }) => status?.alarms.length);
+  const refusals = [...loggedRefusals(facts), ...countedRefusals(facts)];
+  return runsOf(refusals.sort((a, b) => a.start - b.start)).flatMap((run) => {
+    const counted = run.filter(({ isLogged }) => !isLogged);
+    const isUnfinished = (counted.length > 0 ? counted : run).some((each) => each.isUnfinished);
+    if (isUnfinished && isRaised) return [];
+    const { start, end } = spanOf(run);
+    const scene = sceneOf(facts, { start, end }, end - start, false);
+    const hit = tracksOf(facts).filter((track) => run.some((each) => each.track === track));
+    const duration =
+      end - start < 1000
+        ? ''
+        : ` for ${isUnfinished ? 'at least ' : ''}${durationText(end - start)}`;
+    const unfinished = counted.length > 0 && reachesPresent(facts) ? 'ongoing' : 'unknown';
+    return {
+      start,
+      end,
+      isTimed: true,
+      state: isUnfinished && servers.length === 0 ? unfinished : 'over',
+      members: hit.map(({ name }) => name),
+      costMillis: end - start,
+      comparison: comparisonOf(scene),
+      causes: [causeOf(scene, run, hit)],
+      effects: [`writes were refused with "database space exceeded"${duration}`],
+      requests: [],
+    };
+  });
+}
+
+function loggedRefusals(facts: Facts): Refusal[] {
+  return tracksOf(facts).flatMap((track) =>
+    (facts.slowness?.events ?? [])
+      .filter(({ kind, member }) => kind === 'quota' && member === track.logAt)
+      .map(({ start, end, bytes = 0, isUnfinished = false }) => {
+        return { track, start, end, quotaBytes: bytes, isLogged: true, isUnfinished };
+      }),
+  );
+}
+
+/** "Too many requests" has the same code, so the database of some member must have been full too. */
+function countedRefusals(facts: Facts): Refusal[] {
+  const { start = 0, end = 0 } = facts.history ?? {};
+  const tracks = tracksOf(facts);
+  return tracks.flatMap((track) => {
+    const spans = track.history ? intervalsOf(track.history, start, end) : [];
+    const refusing = spans.filter((span) => span.increase('refusedWrites') > 0);
+    // The alarm stays after a defragmentation has made the file small again.
+    return runsOf(refusing).flatMap((run) => {
+      const period = spanOf(run);
+      const full = tracks
+        .flatMap(
+          ({ history }) => (history && Span.over(history, period.start - 1, period.end)) ?? [],
+        )
+        .find((span) => span.highest('databaseBytes') >= FULL_SHARE * span.highest('quotaBytes'));
+      if (full === undefined) return [];
+      const isUnfinished = run.at(-1) === spans.at(-1);
+      return {
+        ...period,
+        track,
+        quotaBytes: full.highest('quotaBytes'),
+        isLogged: false,
+        isUnfinished,
+      };
+    });
+  });
+}
+
+function causeOf({ witnesses }: Scene, run: readonly Refusal[], hit: readonly Track[]): Cause {
+  const quota = Math.max(...run.map(({ quotaBytes }) => quotaBytes));
+  const wasNeverCompacted = witnesses.some(
+    ({ span }) => (span.levels('compactRevision')[0] ?? 1) <= 0,
+  );
+  const seen = run.some(({ isLogged }) => isLogged)
+    ? 'logged that there was no space'
+    : 'refused writes while the database was that large';
+  const compact = wasNeverCompacted
+    ? 'set --auto-compaction-retention'
+    : 'check that it is compacted regularly';
+  return {
+    id: 'quota-full',
+    title: `The database reached its quota${quota > 0 ? ` of ${humanizeBytes(quota)}` : ''}`,
+    confidence: 'certain',
+    evidence: [
+      `${namesText(hit)} ${seen}`,
+      ...(wasNeverCompacted ? ['its history had never been compacted'] : []),
+    ],
+    next: [{ text: `Find what fills the database with \`etcdkit data du\`, and ${compact}` }],
+  };
+}
