@@ -100,7 +100,9 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     const { since, until } = periodOf(flags);
     const period = { since: since?.millis, until: until?.millis };
     const format = this.requireFormat();
-    const logs = await this.#readLogs(flags.log, period);
+    const namesSource =
+      names.length > 0 || ['context', ...CONNECTION_FLAGS].some((name) => input.given.has(name));
+    const logs = await this.#readLogs(flags.log, period, namesSource || flags.prometheus !== '');
     const { prometheusSource } = await import('../cli/doctor/prometheus-source.js');
     const pastOf = async (session?: Session): Promise<Past> => ({
       logs,
@@ -112,8 +114,6 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       ),
     });
     const namesPast = logs !== undefined || flags.prometheus !== '';
-    const namesSource =
-      names.length > 0 || ['context', ...CONNECTION_FLAGS].some((name) => input.given.has(name));
     if (namesPast && !namesSource) return this.#servePast(input, await pastOf());
     const changes = since ? `#/changes?from=${new Date(since.millis).toISOString()}` : '';
     const view = namesPast ? '#/health' : changes;
@@ -220,12 +220,16 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     await this.#serveUntilInterrupted(server, view, keys.name);
   }
 
-  async #readLogs(paths: readonly string[], period: TimeRange): Promise<ShownLogs | undefined> {
+  async #readLogs(
+    paths: readonly string[],
+    period: TimeRange,
+    hasOtherSources: boolean,
+  ): Promise<ShownLogs | undefined> {
     if (paths.length === 0) return undefined;
     const { readShownLogs } = await import('../cli/ui/server-logs.js');
     const { terminal } = this;
     return withProgress(terminal, this.requireFormat(), 'reading the server logs', (onProgress) =>
-      readShownLogs({ paths, period, stdin: terminal.stdin, onProgress }),
+      readShownLogs({ paths, period, hasOtherSources, stdin: terminal.stdin, onProgress }),
     );
   }
 
@@ -248,7 +252,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       ),
       failureOf: async (error) => ({ message: errorMessage(error) }),
     });
-    await this.#serveUntilInterrupted(server, '', past.logs ? 'the server logs' : 'the metrics');
+    await this.#serveUntilInterrupted(server, '', first.logs ? 'the server logs' : 'the metrics');
   }
 
   async #serveUntilInterrupted(server: PageServer, view: string, name: string): Promise<void> {

@@ -30,7 +30,7 @@ export const START_FLAGS = {
   log: valueFlag(
     LOCATIONS,
     '',
-    "a member's server log, a directory or archive of logs, an export of a log store, or - for stdin; repeat it for several",
+    "a member's server log or saved /metrics, a directory or archive of them, an export of a log store, or - for stdin; repeat it for several",
   ),
 };
 
@@ -171,11 +171,10 @@ export async function readStart(
   const { readNamedSettings } = await import('./doctor-settings.js');
   const { written, unread } = await readNamedSettings(flags, knowledge);
   const log = [...logArguments, ...mixedArchives, ...flags.log];
-  const hasOtherInput =
-    positionals.length + log.length > 0 ||
-    [...CLUSTER_FLAGS, 'prometheus'].some((name) => given.has(name));
+  const hasOtherSources =
+    positionals.length > 0 || [...CLUSTER_FLAGS, 'prometheus'].some((name) => given.has(name));
   const refusal = written.length === 0 ? unread[0] : undefined;
-  if (refusal !== undefined && !hasOtherInput) throw refusal;
+  if (refusal !== undefined && !hasOtherSources && log.length === 0) throw refusal;
   const start = await withProgress(terminal, format, 'reading the server logs', (onProgress) =>
     examineStart(nodeFs, {
       written,
@@ -188,6 +187,7 @@ export async function readStart(
         stdin: terminal.stdin,
         onProgress,
         period,
+        hasOtherSources,
       },
       isKubeadm: flags.kubeadm === true,
       places,

@@ -35,13 +35,14 @@ export function withPast({ logs, prometheus }: Past, present = noFacts()): Promi
 }
 
 export function withLogs(
-  { logs, logIntake, slowness, omissions, failures }: ShownLogs,
+  { logs, logIntake, slowness, savedMetrics, omissions, failures }: ShownLogs,
   facts: Facts = noFacts(),
 ): Facts {
   return {
     ...facts,
     logs,
     logIntake,
+    savedMetrics,
     // What was going on when the logs were read need not be going on when the page asks.
     slowness: slowness && { ...slowness, readAt: facts.atMillis },
     omissions: [...omissions, ...facts.omissions],

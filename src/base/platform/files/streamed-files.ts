@@ -16,6 +16,8 @@ export interface StreamedFile {
   /** Undefined for a pipe or a device, which may never end. */
   readonly size: number | undefined;
   readonly isPipe: boolean;
+  /** Set for a regular file. */
+  readonly modifiedMillis?: number | undefined;
 }
 
 /**
@@ -50,6 +52,7 @@ function describe(path: string, stats: BigIntStats): StreamedFile {
     identity: stats.ino === 0n ? path : `${stats.dev}:${stats.ino}`,
     size: stats.isFile() ? Number(stats.size) : undefined,
     isPipe: stats.isFIFO(),
+    modifiedMillis: stats.isFile() ? Number(stats.mtimeMs) : undefined,
   };
 }
 

@@ -11,6 +11,7 @@ import type { TimeRange } from '../slowness-facts.js';
 import { MemberHistory } from './log/member-history.js';
 import { shortened } from './log/trouble.js';
 import type { Omissions } from './omissions.js';
+import { savedMetricsOf } from './saved-metrics.js';
 import { withoutSecrets } from './settings/secrets.js';
 
 const MAX_OMISSION_CHARACTERS = 600;
@@ -24,11 +25,13 @@ export interface LogInputs extends ReadLogsOptions {
   readonly optional?: readonly string[];
   /** Set if the doctor has found the paths itself, so that they need not have a log. */
   readonly areImplied?: boolean;
+  /** Whether a cluster, its files or Prometheus are examined too. */
+  readonly hasOtherSources?: boolean;
   /** The period in which incidents are sought. */
   readonly period?: TimeRange | undefined;
 }
 
-export type ExaminedLogs = Pick<Facts, 'logs' | 'logIntake' | 'slowness'>;
+export type ExaminedLogs = Pick<Facts, 'logs' | 'logIntake' | 'slowness' | 'savedMetrics'>;
 
 /**
  * @param secrets the secret values among the members' settings
@@ -41,7 +44,7 @@ export async function examineLogs(
 ): Promise<ExaminedLogs> {
   const { paths, period, presumed = [], optional = [], areImplied = false } = inputs;
   const intake = await readServerLogs(paths, () => new Digest(period), inputs);
-  const { reader, account } = intake;
+  const { reader, account, pages } = intake;
   const withoutEtcd = intake.withoutEtcd.filter((path) => !optional.includes(path));
   const wrong = presumed.find((path) => withoutEtcd.includes(path));
   if (wrong !== undefined) {
@@ -65,8 +68,11 @@ export async function examineLogs(
       true,
     );
   }
+  const hasOnlyPages = pages.length > 0 && reader.histories.size === 0;
+  const savedMetrics = savedMetricsOf(pages, hasOnlyPages && !inputs.hasOtherSources, omissions);
   return {
-    logs,
+    ...(pages.length > 0 && { savedMetrics }),
+    logs: hasOnlyPages ? undefined : logs,
     logIntake: {
       hasUnread: account.unreadCount > 0,
       hasPathWithoutEtcd: meant.length > 0 || (withoutEtcd.length > 0 && !areImplied),

@@ -81,6 +81,7 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     logs,
     logIntake: options.logIntake,
     slowness,
+    savedMetrics: options.savedMetrics,
     omissions: omissions.all,
     failures: omissions.failures,
   };

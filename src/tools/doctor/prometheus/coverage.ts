@@ -1,8 +1,9 @@
 /** Says what the series from Prometheus leave out, because a partial history is not health. */
 
 import { counted } from '../../../base/counted.js';
+import { ESSENTIAL_READINGS } from '../collect/saved-metrics.js';
 import { timeText } from '../log-state.js';
-import { READING_NAMES, READINGS, type Reading } from '../series/readings.js';
+import { READING_NAMES, READINGS } from '../series/readings.js';
 import type { MemberSeries, MetricsHistory } from '../series/series.js';
 import type { PrometheusApi } from './api.js';
 import { PEERS, type Track, targetOf } from './discovery.js';
@@ -13,9 +14,6 @@ const BRIEF_GAP_MILLIS = 5 * 60_000;
 const BRIEF_GAP_STEPS = 3;
 const MAX_LISTED_GAPS = 3;
 const DEBUGGING = READING_NAMES.filter((name) => READINGS[name].metric.includes('_debugging_'));
-
-/** Without these, metrics cannot show that a member was well. */
-const ESSENTIAL_READINGS: readonly Reading[] = ['slowRequests', 'fsyncs', 'fsyncSeconds'];
 
 export type OnOmission = (text: string, isFailure: boolean) => void;
 

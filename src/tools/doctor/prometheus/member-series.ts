@@ -4,6 +4,7 @@
  */
 
 import { ToolError } from '../../../base/tool-error.js';
+import { readingsOf } from '../collect/saved-metrics.js';
 import { READING_NAMES, READINGS, type Reading } from '../series/readings.js';
 import type { MemberSeries, Series } from '../series/series.js';
 import type { Grid, PrometheusApi, Row } from './api.js';
@@ -132,10 +133,6 @@ function joined(tracks: ReadTrack[], { grid, intervalMillis }: SeriesRequest): S
     const fresh = scrapes.find(({ time }) => time >= staleBefore) ?? scrapes[0];
     if (fresh && fresh.time > (points.at(-1)?.time ?? 0)) points.push(fresh);
   }
-  const readings: Partial<Record<Reading, (number | null)[]>> = {};
-  for (const reading of READING_NAMES) {
-    const values = points.map(({ columns, number }) => columns.get(reading)?.at(number) ?? null);
-    if (values.some((value) => value !== null)) readings[reading] = values;
-  }
+  const readings = readingsOf(points, ({ columns, number }, name) => columns.get(name)?.at(number));
   return { times: points.map(({ time }) => time), readings };
 }

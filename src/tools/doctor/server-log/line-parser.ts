@@ -11,6 +11,7 @@ import {
 import { parseJson } from './json-fields.js';
 import { bounded, MAX_LINE_CHARACTERS } from './lines.js';
 import { parseLogTime } from './log-time.js';
+import type { MetricPages } from './metric-pages.js';
 import { ParsedRecord } from './parsed-record.js';
 
 /**
@@ -32,6 +33,7 @@ export interface RecordReceiver {
 export class LineParser {
   readonly #receiver: RecordReceiver;
   readonly #depth: number;
+  readonly #pages: MetricPages | undefined;
   /** The parser of the lines inside of entries. */
   #inner: LineParser | undefined;
   #heading: Labels = {};
@@ -40,18 +42,22 @@ export class LineParser {
   /** A line of JSON that lacks its end, and the lines after it, which may have the rest. */
   #unfinished: OpenedLine[] = [];
 
-  constructor(receiver: RecordReceiver, depth = 0) {
+  /** @param pages gets the lines that are metrics */
+  constructor(receiver: RecordReceiver, pages?: MetricPages, depth = 0) {
+    this.#pages = pages;
     this.#receiver = receiver;
     this.#depth = depth;
   }
 
   add(written: string): void {
+    if (this.#pages?.take(written)) return;
     const heading = headingIn(written);
     if (heading === undefined) {
       this.#addLine(written, this.#heading, false);
       return;
     }
     this.end();
+    this.#pages?.end(true);
     this.#receiver.endPart();
     this.#heading = heading;
   }
@@ -64,7 +70,7 @@ export class LineParser {
       entry.time ??= outer.time;
       entry.origin = outer.origin ?? entry.origin;
       entry.program = outer.program ?? entry.program;
-      this.#inner ??= new LineParser(this.#receiver, this.#depth + 1);
+      this.#inner ??= new LineParser(this.#receiver, undefined, this.#depth + 1);
       for (const line of entry.text.split('\n')) {
         this.#inner.#addLine(bounded(line), entry, entry.isPartial === true);
       }

@@ -10,6 +10,7 @@ import {
   openStream,
   type StreamedFile,
 } from '../../../base/platform/files/streamed-files.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { Chunks } from '../../backup/unpacking/layers.js';
 import { MAX_ARCHIVED_FILES, UnpackBudget, UnpackRefusal } from '../../backup/unpacking/refusal.js';
@@ -21,6 +22,7 @@ import { LineSplitter } from './lines.js';
 import { type LogFile, walk } from './log-files.js';
 import { membersOf } from './member-logs.js';
 import { merged } from './merge.js';
+import { MetricPages, type PageStore } from './metric-pages.js';
 import { untilCaughtUp } from './pipe.js';
 import type { MemberLog, RecordListener } from './record.js';
 import type { Section, SectionStore } from './section.js';
@@ -28,6 +30,7 @@ import type { Section, SectionStore } from './section.js';
 /** More of etcd's lines than this wait in a temporary file until they can be ordered. */
 const MAX_MEMORY_BYTES = 48 * 1024 * 1024;
 const QUOTED_CHARACTERS = 40;
+const SPACE = 0x20;
 
 export interface ReadLogsOptions {
   /** What the path `-` stands for. */
@@ -40,8 +43,9 @@ export interface ReadLogsOptions {
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
 }
 
-interface Outcome {
-  readonly account: Account;
+type Store = SectionStore & PageStore;
+
+interface Outcome extends PageStore {
   /** The paths that were read whole, and have no line of etcd. */
   readonly withoutEtcd: readonly string[];
 }
@@ -63,15 +67,16 @@ export async function readServerLogs<Reader extends { readonly add: RecordListen
   const inputs = await findInputs(paths);
   if (inputs.length === 1 && (inputs[0]?.size ?? 0) > maxMemoryBytes) {
     const reader = newReader();
-    const account = await readIfOrdered(inputs, (record, log) => reader.add(record, log), options);
-    if (account !== undefined) return { reader, account, withoutEtcd: pathsWithout(paths, inputs) };
+    const found = await readIfOrdered(inputs, (record, log) => reader.add(record, log), options);
+    if (found !== undefined) return { reader, ...found, withoutEtcd: pathsWithout(paths, inputs) };
   }
   const store = newStore(options);
   try {
     const relevant = await readInputs(inputs, store, options);
     const reader = newReader();
     replay(store, (record, log) => reader.add(record, log));
-    return { reader, account: store.account, withoutEtcd: pathsWithout(paths, relevant) };
+    const { account, pages } = store;
+    return { reader, account, pages, withoutEtcd: pathsWithout(paths, relevant) };
   } finally {
     store.spool.close();
   }
@@ -98,7 +103,7 @@ async function readIfOrdered(
   inputs: readonly Input[],
   listener: RecordListener,
   options: ReadLogsOptions,
-): Promise<Account | undefined> {
+): Promise<PageStore | undefined> {
   const log: MemberLog = { sources: [] };
   let first: Section | undefined;
   const store = newStore(options, (record, section) => {
@@ -113,7 +118,7 @@ async function readIfOrdered(
     const [member] = store.sections.length === 1 ? membersOf(store.sections, store.account) : [];
     if (member === undefined) return undefined;
     Object.assign(log, member.log(store.account));
-    return store.account;
+    return { account: store.account, pages: store.pages };
   } catch (error) {
     if (error instanceof NeedsOrdering) return undefined;
     throw error;
@@ -131,11 +136,12 @@ class NeedsOrdering extends ToolError {
 function newStore(
   { maxMemoryBytes = MAX_MEMORY_BYTES }: Partial<ReadLogsOptions>,
   passOn?: SectionStore['passOn'],
-): SectionStore {
+): Store {
   return {
     spool: new Spool(maxMemoryBytes),
     account: new Account(),
     sections: [],
+    pages: [],
     passOn,
     latestTime: 0,
   };
@@ -173,10 +179,11 @@ async function findInputs(paths: readonly string[]): Promise<readonly Input[]> {
 /** Returns the inputs that have lines of etcd, or may have some that were not read. */
 async function readInputs(
   inputs: readonly Input[],
-  store: SectionStore,
+  store: Store,
   options: ReadLogsOptions,
 ): Promise<readonly Input[]> {
-  const { account, sections } = store;
+  const { account, sections, pages } = store;
+  const findings = () => sections.length + pages.length + account.unreadCount;
   const total = inputs.reduce((sum, { size = 0 }) => sum + size, 0);
   let done = 0;
   const onBytes = (count: number): void => {
@@ -185,21 +192,25 @@ async function readInputs(
   };
   const relevant: Input[] = [];
   for (const input of inputs) {
-    const { path, size, namedBy } = input;
+    const { path, size, namedBy, modifiedMillis: time = nodeClock.wallMillis() } = input;
     const file: LogFile = {
       name: path,
       path: size === undefined ? undefined : path,
       isNamed: path === '-' || namedBy.includes(path),
       chunks: size === undefined ? pipedChunks(input, store, options) : fileChunks(input, onBytes),
     };
-    const before = sections.length + account.unreadCount;
+    const before = findings();
     const budget = new UnpackBudget(options.maxUnpackedBytes);
     try {
-      await walk(file, { account, budget, read: (each, start) => readFile(each, start, store) });
+      await walk(file, {
+        account,
+        budget,
+        read: (each, start) => readFile(each, start, time, store),
+      });
     } catch (error) {
       throw error instanceof UnpackRefusal ? error.about(path) : error;
     }
-    if (sections.length + account.unreadCount > before) relevant.push(input);
+    if (findings() > before) relevant.push(input);
   }
   return relevant;
 }
@@ -207,12 +218,22 @@ async function readInputs(
 async function readFile(
   { name, isNamed, chunks }: LogFile,
   start: Buffer,
-  store: SectionStore,
+  fileTime: number,
+  store: Store,
 ): Promise<void> {
   const streams = new FileStreams(name, isNamed, store);
+  const pages = new MetricPages(name, fileTime, store);
+  let lastByte = 0;
+  async function* watched(): Chunks {
+    for await (const chunk of chunks) {
+      lastByte = chunk.at(-1) ?? lastByte;
+      yield chunk;
+    }
+  }
   try {
-    await parseFile(start, chunks, new LineParser(streams));
+    await parseFile(start, watched(), new LineParser(streams, pages));
   } finally {
+    pages.end(lastByte <= SPACE);
     streams.endPart();
   }
   if (streams.hasUnknownFormat && streams.hasEtcd) {
@@ -226,7 +247,7 @@ async function readFile(
       ? 'unknown format, or too large for one JSON document'
       : 'unknown format';
     store.account.addUnread(name, `${reason}; it begins: ${beginning}`);
-  } else if (!streams.hasEtcd && !isNamed) {
+  } else if (!streams.hasEtcd && !pages.hasEtcd && !isNamed) {
     store.account.addWithoutEtcd(name);
     if (start.length > 0) store.account.skippedFiles++;
   }

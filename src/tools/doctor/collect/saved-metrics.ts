@@ -1,0 +1,65 @@
+/** Joins saved pages of `/metrics` by member. */
+
+import { basename } from 'node:path';
+import { READING_NAMES, READINGS, type Reading } from '../series/readings.js';
+import type { MemberSeries } from '../series/series.js';
+import type { Omissions } from './omissions.js';
+
+/** Without these, metrics cannot show that a member was well. */
+export const ESSENTIAL_READINGS: readonly Reading[] = ['slowRequests', 'fsyncs', 'fsyncSeconds'];
+
+/** @param areAll whether the pages are all that is examined */
+export function savedMetricsOf(
+  pages: readonly MemberSeries[],
+  areAll: boolean,
+  omissions: Omissions,
+): MemberSeries[] {
+  const groups = new Map<string | MemberSeries, MemberSeries[]>();
+  for (const page of pages) {
+    // Nothing says that two pages without an id are of one member, even in one file.
+    const key = page.memberId ?? page;
+    groups.set(key, [...(groups.get(key) ?? []), page]);
+  }
+  const members = [...groups.values()].map(joined);
+  const [files, paths] = [
+    members.map(({ name }) => basename(name)),
+    members.map(({ name }) => name),
+  ];
+  return members.map((member, at) => {
+    const unique = (names: readonly string[], own = names[at] ?? '-') =>
+      own !== '-' && names.indexOf(own) === names.lastIndexOf(own) ? own : undefined;
+    const name = unique(files) ?? member.memberId ?? unique(paths) ?? `page ${at + 1}`;
+    const lacking = ESSENTIAL_READINGS.filter((reading) => !(reading in member.readings));
+    const metrics = lacking.map((reading) => READINGS[reading].metric).join(', ');
+    if (metrics !== '')
+      omissions.add(`the saved metrics of ${name} lack ${metrics}; give the whole page`, areAll);
+    return { ...member, name };
+  });
+}
+
+function joined(pages: readonly MemberSeries[]): MemberSeries {
+  const timeOf = ({ times: [time = 0] }: MemberSeries) => time;
+  const sizeOf = ({ readings }: MemberSeries) => Object.keys(readings).length;
+  const fsyncsOf = ({ readings }: MemberSeries) => readings.fsyncs?.[0] ?? 0;
+  // Of pages with the same time, the most complete one counts, and then the latest.
+  const ordered = pages.toSorted(
+    (a, b) => timeOf(a) - timeOf(b) || sizeOf(a) - sizeOf(b) || fsyncsOf(a) - fsyncsOf(b),
+  );
+  const kept = [...new Map(ordered.map((page) => [timeOf(page), page])).values()];
+  const readings = readingsOf(kept, (page, reading) => page.readings[reading]?.[0]);
+  const { name = '', memberId } = kept.at(-1) ?? {};
+  return { name, memberId, times: kept.map(timeOf), readings };
+}
+
+/** Returns the readings that have a value at any of some points. */
+export function readingsOf<Point>(
+  points: readonly Point[],
+  valueAt: (point: Point, reading: Reading) => number | null | undefined,
+): MemberSeries['readings'] {
+  const readings: Partial<Record<Reading, (number | null)[]>> = {};
+  for (const reading of READING_NAMES) {
+    const values = points.map((point) => valueAt(point, reading) ?? null);
+    if (values.some((value) => value !== null)) readings[reading] = values;
+  }
+  return readings;
+}
