@@ -19,6 +19,8 @@ import type { Labels } from './selector.js';
 /** A series of 10,000 points has 0.3 MB, and takes ten times as much while it is parsed. */
 const MAX_REPLY_BYTES = 16_000_000;
 const MAX_QUOTED_CHARACTERS = 300;
+/** A query sees no sample that is older, so no scrape interval is longer. */
+export const LOOKBACK_MILLIS = 5 * 60_000;
 
 export interface PrometheusAccess {
   /** With its path prefix, and without a login or a final slash. */

@@ -3,7 +3,7 @@
  * jobs have any name, so this goes by the ids of members and their peers.
  */
 
-import type { Grid, PrometheusApi, Row } from './api.js';
+import { type Grid, LOOKBACK_MILLIS, type PrometheusApi, type Row } from './api.js';
 import { type Labels, labelNames, labelValues, oneOf } from './selector.js';
 
 export const HAS_LEADER = 'etcd_server_has_leader';
@@ -31,7 +31,7 @@ export interface Track {
   readonly times: readonly number[];
   /** Each peer's id, with a time by which it was a member; infinite if that was never seen. */
   readonly peers: ReadonlyMap<string, number>;
-  /** The start of each process, with a late scrape of it, in seconds. */
+  /** The start of each process, with a time until which it surely ran, in seconds. */
   readonly processes: ReadonlyMap<number, number>;
   readonly leadsAt: ReadonlyMap<number, number>;
 }
@@ -70,7 +70,7 @@ export async function findClusters(
   const byTarget = async (query: string) => groupedBy(await api.over(grid, query), targetOf);
   const peers = await byTarget(PEERS.map(ever).join(' or '));
   const starts = await byTarget(`process_start_time_seconds${scope} and ${HAS_LEADER}${scope}`);
-  const scrapes = await byTarget(`timestamp(${HAS_LEADER}${scope})`);
+  const scrapes = groupedBy(await api.at(grid.end, `timestamp(${HAS_LEADER}${scope})`), targetOf);
   const leads = await byTarget(`etcd_server_is_leader${scope}`);
   const siblings = groupedBy(servers, targetOf);
   const tracks = servers.map((row): Track => {
@@ -96,7 +96,12 @@ export async function findClusters(
             times[values.indexOf(1)] ?? Number.POSITIVE_INFINITY,
           ]),
       ),
-      processes: new Map(started.map(([time, start]) => [start, scraped.get(time) ?? start])),
+      processes: new Map(
+        started.map(([time, start]) => [
+          start,
+          scraped.get(time) ?? (time - LOOKBACK_MILLIS) / 1000,
+        ]),
+      ),
       leadsAt: new Map(pointsOf(leads.get(target))),
     };
   });

@@ -8,7 +8,7 @@ import { timeText } from '../log-state.js';
 import { READING_NAMES } from '../series/readings.js';
 import type { MetricsHistory } from '../series/series.js';
 import type { TimeRange } from '../slowness-facts.js';
-import { type Grid, type PrometheusAccess, PrometheusApi } from './api.js';
+import { type Grid, LOOKBACK_MILLIS, type PrometheusAccess, PrometheusApi } from './api.js';
 import { briefMillis, type OnOmission, omitUncovered, readFinalPeers } from './coverage.js';
 import {
   byMember,
@@ -30,8 +30,6 @@ const BASELINE_MILLIS = 60 * MINUTE_MILLIS;
 const MAX_POINTS = 10_500;
 /** Discovery covers all clusters, so it is coarse. */
 const DISCOVERY_POINTS = 100;
-/** Prometheus forgets a sample after this time, so no scrape interval is longer. */
-const MAX_INTERVAL_MILLIS = 5 * MINUTE_MILLIS;
 /** Intervals are rounded to this, which removes the jitter of scrapes. */
 const INTERVAL_UNIT_MILLIS = 50;
 const MAX_LISTED_CLUSTERS = 20;
@@ -146,18 +144,20 @@ async function readCluster(
   const from = Math.max(period.start, Math.min(...seen) - period.step) - BASELINE_MILLIS;
   // One more step, because caches in front of Prometheus round the times of a query down.
   const end = Math.min(period.end, Math.max(...seen) + period.step);
-  const window = (2 * (period.step + MAX_INTERVAL_MILLIS)) / 1000;
+  const window = (2 * (period.step + LOOKBACK_MILLIS)) / 1000;
   const intervals = (await api.at(end, `${HAS_LEADER}{${scope}}[${window}s]`))
     .filter((row) => tracks.some(({ target }) => target === targetOf(row)))
     .flatMap(({ times }) => usualInterval(times) ?? []);
   const shortest = Math.min(MINUTE_MILLIS, ...intervals);
   const step = shortest * Math.ceil((end - from) / MAX_POINTS / shortest);
+  // Those caches leave multiples of the step as they are.
+  const rounded = (time: number) => step * Math.floor(time / step);
   const members = await readMembers({
     api,
-    grid: { start: end - step * Math.ceil((end - from) / step), end, step },
+    grid: { start: rounded(from), end: rounded(Math.min(end + step, period.end)), step },
     tracks,
     scope,
-    intervalMillis: Math.max(shortest, ...intervals),
+    intervals: { shortest, longest: Math.max(shortest, ...intervals) },
     onFailure: (reason) => omit(reason, true),
   });
   const first = Math.min(...members.map(({ times }) => times[0] ?? end));
@@ -166,7 +166,7 @@ async function readCluster(
     start: Math.max(period.start, first),
     end: period.end,
     // A member that seldom answers must not pass for one that is seldom scraped.
-    stepMillis: Math.max(step, Math.min(usual, MAX_INTERVAL_MILLIS)),
+    stepMillis: Math.max(step, Math.min(usual, LOOKBACK_MILLIS)),
     members,
   };
   // Only a period that the user has chosen must be covered.

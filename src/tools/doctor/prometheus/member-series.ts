@@ -17,14 +17,19 @@ const PARALLEL_QUERIES = 2;
 const MAX_FAILED_QUERIES = 3;
 /** A sample that is older than this many scrape intervals shows that a scrape was missed. */
 const STALE_INTERVALS = 1.5;
+/**
+ * This many times of scrapes make a reply of 5 MB. Beyond it, a sample gets the time of its step.
+ * Rates stay right, because a step is a multiple of the scrape interval.
+ */
+const MAX_EXACT_SCRAPES = 250_000;
 
 export interface SeriesRequest {
   readonly api: PrometheusApi;
   readonly grid: Grid;
   readonly tracks: readonly Track[];
   readonly scope: readonly string[];
-  /** The longest scrape interval of the tracks. */
-  readonly intervalMillis: number;
+  /** The scrape intervals of the tracks, in ms. */
+  readonly intervals: { readonly shortest: number; readonly longest: number };
   readonly onFailure: (reason: string) => void;
 }
 
@@ -55,7 +60,7 @@ type Columns = Map<Reading, Column>;
 
 interface ReadTrack {
   readonly columns: Columns;
-  /** The times of its samples in seconds, as they were before and after the values were read. */
+  /** The times of its samples, as they were before and after the values were read. */
   readonly before: Column;
   readonly after: Column | undefined;
 }
@@ -81,14 +86,37 @@ export async function readMembers(request: SeriesRequest): Promise<MemberSeries[
   return series.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-async function readScrapeTimes({ api, grid, scope }: SeriesRequest): Promise<Map<string, Column>> {
-  const rows = await api.over(
-    grid,
-    `timestamp(${SERVER_ID}{${scope}}) or ignoring(server_id) timestamp(${HAS_LEADER}{${scope}})`,
-  );
+/** `timestamp()` would be simpler, but its cost is quadratic in Prometheus 2.42: minutes for a week. */
+async function readScrapeTimes(request: SeriesRequest): Promise<Map<string, Column>> {
+  const { api, grid, scope, tracks, intervals } = request;
+  const metrics = new Set(tracks.map(({ serverId }) => (serverId ? SERVER_ID : HAS_LEADER)));
+  const series = `{${[oneOf('__name__', [...metrics]), ...scope]}}`;
+  const span = grid.end - grid.start;
+  const recent = Math.min(grid.step, STALE_INTERVALS * intervals.longest);
+  const rows =
+    (metrics.size * tracks.length * span) / intervals.shortest <= MAX_EXACT_SCRAPES
+      ? await api.at(grid.end, `${series}[${span}ms]`)
+      : await api.over(grid, `count_over_time(${series}[${recent}ms])`);
   return new Map(
-    rows.map((row) => [targetOf(row) + (row.labels.server_id ?? ''), new Column(row, grid)]),
+    rows.map((row) => [targetOf(row) + (row.labels.server_id ?? ''), latestScrapes(row, grid)]),
   );
+}
+
+/** Returns for each step the time of the last sample up to it. */
+function latestScrapes({ labels, times: scrapes }: Row, grid: Grid): Column {
+  const [times, values]: [number[], number[]] = [[], []];
+  for (
+    let time = grid.start, next = 0;
+    time <= grid.end && next < scrapes.length;
+    time += grid.step
+  ) {
+    while ((scrapes[next] ?? Number.POSITIVE_INFINITY) <= time) next++;
+    const latest = scrapes[next - 1];
+    if (latest === undefined) continue;
+    times.push(time);
+    values.push(latest);
+  }
+  return new Column({ labels, times, values }, grid);
 }
 
 /** Returns the columns of each target. The rows of other targets are dropped. */
@@ -118,18 +146,26 @@ async function readValues(request: SeriesRequest): Promise<Map<string, Columns>>
   return columns;
 }
 
+function hasValues(columns: Columns, number: number): boolean {
+  for (const [reading, column] of columns) {
+    if (READINGS[reading].metric.startsWith('etcd_') && column.at(number) !== null) return true;
+  }
+  return false;
+}
+
 /** Takes each point from the most complete track that was scraped then. */
-function joined(tracks: ReadTrack[], { grid, intervalMillis }: SeriesRequest): Series {
+function joined(tracks: ReadTrack[], { grid, intervals }: SeriesRequest): Series {
   tracks.sort((a, b) => b.columns.size - a.columns.size || b.before.count - a.before.count);
   const points: { time: number; number: number; columns: Columns }[] = [];
   for (let number = 0; grid.start + number * grid.step <= grid.end; number++) {
     const scrapes = tracks.flatMap(({ before, after, columns }) => {
-      const seconds = before.at(number);
+      const time = before.at(number);
       // If a scrape arrived between the queries, the values may be of either.
-      if (seconds === null || seconds !== after?.at(number)) return [];
-      return { time: Math.round(1000 * seconds), number, columns };
+      if (time === null || time !== after?.at(number)) return [];
+      // A later scrape that has failed hides the sample from this step.
+      return hasValues(columns, number) ? { time, number, columns } : [];
     });
-    const staleBefore = grid.start + number * grid.step - STALE_INTERVALS * intervalMillis;
+    const staleBefore = grid.start + number * grid.step - STALE_INTERVALS * intervals.longest;
     const fresh = scrapes.find(({ time }) => time >= staleBefore) ?? scrapes[0];
     if (fresh && fresh.time > (points.at(-1)?.time ?? 0)) points.push(fresh);
   }
