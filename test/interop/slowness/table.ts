@@ -285,7 +285,7 @@ export const INCIDENTS: readonly Scenario[] = [
     name: 'follower-lags',
     members: 'abc',
     hasLinks: true,
-    causes: ['member-lags' as VerdictId],
+    causes: ['member-lags'],
     culprit: /\bc\b/,
     prepare: (stage) =>
       stage.startCrowd({ method: 'KV/Put', clients: 1, pauseMillis: 20 }, [
