@@ -32,7 +32,7 @@ const KINDS: Readonly<Record<Overview['kind'], string>> = {
   file: 'File',
   backup: 'Backup',
   directory: 'Data directory',
-  logs: 'Server logs',
+  logs: 'Logs or metrics',
 };
 
 function Page() {

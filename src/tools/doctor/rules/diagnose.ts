@@ -162,7 +162,9 @@ const incomplete: Rule = (facts) => {
   if (ofLogs.length > 0) return ofLogs;
   if (failures.length === 0) return [];
   const text =
-    'Run the doctor again: with what is asked for above, with a larger --command-timeout if the link is slow, or as a user with the role root if it was refused';
+    facts.servers.length > 0
+      ? 'Run the doctor again: with what is asked for above, with a larger --command-timeout if the link is slow, or as a user with the role root if it was refused'
+      : 'Run the doctor again with what is asked for above, or with another source or period';
   const title = 'No problem was seen, but the examination is incomplete';
   return [{ id: 'incomplete', title, evidence: failures, next: [{ text }] }];
 };
