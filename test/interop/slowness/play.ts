@@ -1,3 +1,4 @@
+import { type Facts } from '../../../src/tools/doctor/facts.js';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -30,11 +31,20 @@ async function look({ site, login }: Stage): Promise<Look> {
   return { facts, logs: Object.fromEntries(logs), readAt };
 }
 
+/** Returns what the command itself reads from Prometheus, with no other source. */
+async function askPrometheus({ site }: Stage, url: string): Promise<Facts> {
+  const bundle = join(site.root, 'bundle-prometheus.json');
+  const argv = ['doctor', `--prometheus=${url}`, `--bundle=${bundle}`];
+  const { exitCode, stderr } = await runBinary('etcdkit', argv);
+  expect([0, 1], stderr).toContain(exitCode);
+  return JSON.parse(readFileSync(bundle, 'utf8')).facts;
+}
+
 /** Stages a scenario between two calm periods. With ETCDKIT_RECORD, this stores the recording. */
 export async function play(
   scenario: Scenario,
   { onTestFinished }: TestContext,
-): Promise<Recording> {
+): Promise<Recording & { readonly fromPrometheus: Facts }> {
   const directory = await makeTempDir();
   const stage = new Stage(directory.path, scenario);
   onTestFinished(() => stage.close().finally(() => directory.remove()));
@@ -59,5 +69,5 @@ export async function play(
   const history = await fetchHistory(prometheus);
   const recording = { live, afterwards, history, faultStart, faultEnd };
   if (ETCDKIT_RECORD) record(scenario.name, recording, directory.path);
-  return recording;
+  return { ...recording, fromPrometheus: await askPrometheus(stage, prometheus.url) };
 }

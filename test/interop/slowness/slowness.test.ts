@@ -15,6 +15,11 @@ const canStage =
   process.getuid?.() === 0 &&
   spawnSync('strace', ['-V']).status === 0;
 
+const VIEWS = {
+  ...FULL_VIEWS,
+  '--prometheus': ({ fromPrometheus }: Awaited<ReturnType<typeof play>>) => fromPrometheus,
+};
+
 // Other tests make this machine slow in ways of their own, so only the injected cause is demanded.
 describe.skipIf(!canStage || IS_EXHAUSTIVE)('doctor on a busy machine', () => {
   const robust = INCIDENTS.filter(({ isRobust }) => isRobust);
@@ -22,7 +27,7 @@ describe.skipIf(!canStage || IS_EXHAUSTIVE)('doctor on a busy machine', () => {
   for (const scenario of robust.filter((_, at) => at % 2 === turn)) {
     it.concurrent(`finds ${scenario.name}`, async (context) => {
       const recording = await play(scenario, context);
-      for (const [view, factsOf] of Object.entries(FULL_VIEWS)) {
+      for (const [view, factsOf] of Object.entries(VIEWS)) {
         const ids = causesIn(factsOf(recording)).map(({ id }) => id);
         expect(ids, view).toEqual(expect.arrayContaining([...scenario.causes]));
       }
@@ -34,9 +39,9 @@ describe.skipIf(!canStage || IS_EXHAUSTIVE)('doctor on a busy machine', () => {
 if (canStage && hasKubernetes && IS_EXHAUSTIVE) {
   describe('doctor on an idle machine', () => {
     for (const scenario of [...INCIDENTS, ...HEALTHY_RUNS]) {
-      it(`is sure of no wrong cause in ${scenario.name}`, async (context) => {
+      it(`names no wrong cause in ${scenario.name}`, async (context) => {
         const recording = await play(scenario, context);
-        for (const [view, factsOf] of Object.entries(FULL_VIEWS)) {
+        for (const [view, factsOf] of Object.entries(VIEWS)) {
           expect(wrongCauses(scenario, causesIn(factsOf(recording))), view).toEqual([]);
         }
       });
