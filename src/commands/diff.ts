@@ -1,5 +1,6 @@
 import { argumentBytes } from '../base/argument-bytes.js';
-import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
+import { boolFlag, type FlagValues, type ValueType, valueFlag } from '../base/flags/declaration.js';
+import { parseFlagValue } from '../base/flags/flag-values.js';
 import {
   DECODE_FLAGS,
   decodeOptions,
@@ -31,6 +32,16 @@ import type { Selection } from '../tools/decoding/object-selector.js';
 import { diffQuestion } from '../tools/read/diff-question.js';
 import { prefixRange } from '../tools/sources/source.js';
 
+/** A range is refused, because `history` includes the change of its first revision and git does not. */
+const ONE_REVISION: ValueType<'int'> = {
+  kind: 'int',
+  read: (text) => {
+    if (text.includes('..'))
+      throw new Error('to compare two revisions, write --rev FIRST --to SECOND');
+    return parseFlagValue.int(text);
+  },
+};
+
 const FLAGS = {
   prefix: prefixFlag('compare all keys that begin with the key'),
   ...FROM_FLAG,
@@ -48,6 +59,7 @@ const FLAGS = {
   ...DECODE_FLAGS,
   ...MANAGED_FIELDS_FLAG,
   ...SOURCE_FLAGS,
+  rev: { ...SOURCE_FLAGS.rev, valueType: ONE_REVISION },
 };
 
 type Input = ParsedArguments<typeof FLAGS>;

@@ -37,7 +37,7 @@ const OWN_FLAGS = {
   limit: valueFlag(
     'uint',
     String(COMPARED_ENTRIES),
-    'with several members: entries to list of each side',
+    'with several members: entries to list of each side; with one: like --last',
   ),
   ...MEMBER_FLAGS,
 };
@@ -108,13 +108,11 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
     const isOwn = this.invocation.program === 'etcdkit';
     if (isOwn && names.length > 1) return this.#compare(names, input);
     const typed = logChoice(names, input);
-    if (input.given.has('limit'))
-      throw badArguments('--limit needs several members; for one, use --last');
     const format = flags.raw
       ? this.requireFormat('simple', 'json')
       : this.requireFormat('simple', 'json', 'yaml', 'k8s');
     const isSummary = isOwn && showsSummary(input, format, this.terminal, FULL_FLAGS);
-    const selects = flags.events || input.given.has('last');
+    const selects = flags.events || lastOf(input) !== undefined;
     if (selects && flags.raw) throw badArguments('--last and --events cannot be used with --raw');
     // The full dump of a directory such as `member` begins at its first entry, not at a snapshot.
     const isReadInPlace = !isSummary && (await nodeFs.stat(typed.path))?.isDirectory === true;

@@ -79,6 +79,35 @@ describe('what a user guesses from another command', () => {
     expect(existsSync(`${directory}/out/member`)).toBe(true);
   });
 
+  it('means what the usual spelling means', async () => {
+    const { run } = await scene();
+    const history = 'history /app/ --prefix';
+    for (const [line, usual] of [
+      [`${history} --last 1`, `${history} --limit 1`],
+      [`${history} --rev 3..4`, `${history} --start-rev 3 --end-rev 4`],
+      [`${history} --rev 4..`, `${history} --start-rev 4`],
+      [`${history} --rev ..3`, `${history} --end-rev 3`],
+      [`${history} --rev 0x3`, `${history} --end-rev 3`],
+      ['history --rev 3..4', "history '' --prefix --start-rev 3 --end-rev 4"],
+      ['top /app/c --separator c', 'top /app/c --separator c --prefix'],
+    ] as const) {
+      expect.soft(await run(line), line).toEqual({ ...(await run(usual)), code: 0 });
+    }
+    for (const [line, shown, code] of [
+      [`${history} --rev 4..3`, 'a range such as', 128],
+      [`${history} --rev ..0`, 'above 0', 128],
+      [`${history} --rev 3..4 --start-rev 2`, 'exclude', 128],
+      [`${history} --rev 3..4 --since 1h`, 'exclude', 128],
+      ['diff --rev 3..4', '--rev FIRST --to SECOND', 1],
+      ['diff --rev 3 --to 4', '+blue', 1],
+      ['top /neither/keys/nor/files/', '/neither/keys/nor/files', 6],
+      ['top backups/', '/', 0],
+      ['wal', 'dump-logs', 0],
+    ] as const) {
+      expect.soft(await run(line), line).toEqual({ code, text: expect.stringContaining(shown) });
+    }
+  });
+
   it.each([
     ['revert /app/ --prefix --since 10m --yes', '|'],
     ['revert /app/ --since 10m --from backups', '|'],

@@ -1,4 +1,10 @@
-import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import {
+  boolFlag,
+  type FlagValues,
+  type ValueType,
+  valueFlag,
+} from '../../base/flags/declaration.js';
+import { parseFlagValue } from '../../base/flags/flag-values.js';
 import { readGoInteger } from '../../base/go-numbers.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
@@ -21,11 +27,20 @@ import { OBJECT_FLAGS, selectionOf, selectionScope } from '../kubernetes/selecti
 import { type ChosenState, chosenState, FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
 import { sourceNames } from '../sources/state-request.js';
 import { LOG_FLAGS } from '../wal/log-flags.js';
+import { revisionRange } from '../wal/revision-range.js';
 
 /*
  * Declares the flags of `history`, and works out from its command line which sources, keys and
  * revisions to read, and in which layout to show the changes.
  */
+
+const isRange = (text: string): boolean => text.includes('..');
+
+/** A single revision is read as in all other commands, which also take `0x10`. */
+const REVISION_OR_RANGE: ValueType<'string'> = {
+  kind: 'string',
+  read: (text) => (isRange(text) ? text : String(parseFlagValue.int(text))),
+};
 
 export const HISTORY_FLAGS = {
   prefix: boolFlag('show the changes of all keys with this prefix'),
@@ -40,6 +55,7 @@ export const HISTORY_FLAGS = {
     'uint',
     '0',
     'show only this many changes or actions, the latest ones (0 to show all)',
+    { aliases: ['last'] },
   ),
   summary: boolFlag('show only one line for each change, without values'),
   fields: boolFlag(
@@ -53,6 +69,12 @@ export const HISTORY_FLAGS = {
   ...DECODE_FLAGS,
   ...MANAGED_FIELDS_FLAG,
   ...SOURCE_FLAGS,
+  rev: valueFlag(
+    REVISION_OR_RANGE,
+    '0',
+    'show these revisions: 1200..1300 or 1200..; a single revision is the last one to show',
+    { aliases: SOURCE_FLAGS.rev.aliases ?? [] },
+  ),
   ...LOG_FLAGS,
 };
 
@@ -74,7 +96,8 @@ export interface HistoryArguments {
 
 /** @throws CommandFailure */
 export function historyArguments(input: HistoryInput): HistoryArguments {
-  const { flags, given } = input;
+  const { given } = input;
+  const flags = { ...input.flags, ...revisionFlags(input) };
   const { selection, positionals } = withNamedObject(selectionOf(flags), input.positionals);
   const other = ['summary', 'fields', 'all'] as const;
   if (flags.actions && other.some((name) => flags[name]))
@@ -88,8 +111,8 @@ export function historyArguments(input: HistoryInput): HistoryArguments {
   );
   const period = periodOf(flags);
   const showsTimes = (period.since ?? period.until) !== undefined || flags.fields || flags.actions;
-  // With times, a command line without any argument means all keys.
-  const isAllKeys = showsTimes && positionals.length === 0;
+  // With times or a range of revisions, a command line without any argument means all keys.
+  const isAllKeys = (showsTimes || isRange(input.flags.rev)) && positionals.length === 0;
   const hasKey = flags.prefix || (selection === undefined && !isAllKeys);
   const { key, argument } = keyAndSource(positionals, hasKey);
   const range = keyRange(key, undefined, { prefix: flags.prefix || !hasKey, 'from-key': false });
@@ -100,6 +123,18 @@ export function historyArguments(input: HistoryInput): HistoryArguments {
     end: chosenState(flags, Number(flags['end-rev'])),
     period: showsTimes ? period : undefined,
   };
+}
+
+/**
+ * Turns `--rev A..B` into `--start-rev A --rev B`.
+ * @throws CommandFailure
+ */
+function revisionFlags({ flags, given }: HistoryInput): { rev: number; 'start-rev': bigint } {
+  if (!isRange(flags.rev)) return { rev: Number(flags.rev), 'start-rev': flags['start-rev'] };
+  requireAtMostOne(given, ['rev', 'start-rev', 'since'], ['rev', 'end-rev']);
+  const { from = 0, to } = revisionRange(flags.rev);
+  if (to === 0) throw badArguments('--rev must be above 0');
+  return { rev: Number.isFinite(to) ? to : 0, 'start-rev': BigInt(from) };
 }
 
 /**
@@ -187,7 +222,7 @@ function showsActions(
  * @throws CommandFailure
  */
 function sourceAndStart(
-  { from, 'start-rev': start }: FlagValues<typeof HISTORY_FLAGS>,
+  { from, 'start-rev': start }: Pick<FlagValues<typeof HISTORY_FLAGS>, 'from' | 'start-rev'>,
   argument: string | undefined,
 ): { readonly names: readonly string[]; readonly first: number } {
   const revisionOf = (text: string) => readGoInteger(text, false, 0);

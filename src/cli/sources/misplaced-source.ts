@@ -6,7 +6,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { isSystemError } from '../../base/platform/errno.js';
 import { shellWord } from '../../base/shell-word.js';
 
-const SOURCE_NAME = /\.(db|gz|zst|age|etcd)\/?$|^context:|:\/\//;
+export const SOURCE_NAME = /\.(db|gz|zst|age|etcd)\/?$|^context:|:\/\//;
 const ADDRESS = /^(localhost|[\d.]{7,}|\[[\da-f:]+\]):\d+$|^[\w.-]+:2379$/;
 /**
  * Matches the file names by which a data directory, a log or a directory of backups is recognized.

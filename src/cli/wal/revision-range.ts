@@ -30,7 +30,7 @@ export function chosenRevisions(
  * Parses the value of `--rev`: `N`, `N..M`, `N..` or `..M`.
  * @throws CommandFailure
  */
-function revisionRange(text: string): RevisionRange {
+export function revisionRange(text: string): RevisionRange {
   const [, from = '', dots, to = ''] = /^(\d*)(\.\.)?(\d*)$/.exec(text) ?? [];
   const first = from === '' ? undefined : Number(from);
   const end = to === '' ? Number.POSITIVE_INFINITY : Number(to);

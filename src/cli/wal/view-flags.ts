@@ -1,6 +1,7 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { badArguments } from '../exit.js';
 import type { CommandLine } from '../frame/args/flag-set.js';
+import { requireAtMostOne } from '../frame/args/time-flags.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
 
@@ -10,6 +11,7 @@ export const VIEW_FLAGS = {
   full: boolFlag('whole entries with their values, also on a terminal (default in a pipe)'),
   fields: boolFlag('like --summary, with a further line for each write and each changed field'),
   last: valueFlag('uint', '0', 'only this many entries, from the end'),
+  limit: valueFlag('uint', '0', 'like --last, but 0 shows all'),
 };
 
 export const EVENTS_FLAG = {
@@ -31,11 +33,17 @@ export function showsSummary(
   const summaryFlag = ['summary', 'fields'].find((name) => flags[name]);
   const other = format === 'simple' ? fullFlag && `--${fullFlag}` : `-w ${format}`;
   if (summaryFlag && other) throw badArguments(`--${summaryFlag} cannot be used with ${other}`);
-  const isAsked = summaryFlag !== undefined || flags.events === true || given.has('last');
+  const isAsked =
+    summaryFlag !== undefined || flags.events === true || lastOf({ flags, given }) !== undefined;
   return other === undefined && (isAsked || terminal.outIsTerminal === true);
 }
 
-/** Returns the value of `--last`, if it is given. */
+/**
+ * Returns how many entries `--last` or `--limit` ask for, if one is given.
+ * @throws CommandFailure
+ */
 export function lastOf({ flags, given }: CommandLine): number | undefined {
+  requireAtMostOne(given, ['last', 'limit']);
+  if (given.has('limit')) return Number(flags.limit) || Number.POSITIVE_INFINITY;
   return given.has('last') ? Number(flags.last) : undefined;
 }

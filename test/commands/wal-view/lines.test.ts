@@ -217,6 +217,11 @@ it('--last and --events select entries in JSON', async () => {
   expect(await indexes('--last=2', '--events')).toEqual([12, 13]);
   expect(await indexes('--last=2', '--entry-type=IRRTxn')).toEqual([11, 14]);
   expect(await indexes('--last=0')).toEqual([]);
+  expect(await indexes('--limit=2')).toEqual([13, 14]);
+  expect(await indexes('--limit=0')).toEqual(await indexes('--last=99'));
+  const grep = (...flags: string[]) => piped(WalGrep, path, ...flags);
+  expect(await grep('--limit=1')).toEqual({ ...(await grep('--last=1')), exitCode: 0 });
+  expect((await grep('--limit=1', '--last=2')).exitCode).toBe(128);
 });
 
 it('wal stat takes its rate from the times at which files were written, not copied', async () => {

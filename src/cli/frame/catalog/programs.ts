@@ -260,7 +260,7 @@ export const GROUPS: Readonly<Record<string, GroupCommand>> = {
     section: authentication,
   },
   wal: {
-    summary: 'Verifies, searches and replays the write-ahead log (WAL)',
+    summary: 'Checks, searches and replays a WAL; dump-logs prints it',
     usage: 'wal <subcommand>',
     section: 'Utility commands',
   },
