@@ -1,7 +1,7 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { prefixEnd } from '../../base/key-range.js';
-import { type EntrySearch, SEARCH_KINDS } from '../../tools/wal/entry-search.js';
+import { type EntrySearch, SEARCH_KINDS, UNABRIDGED_KINDS } from '../../tools/wal/entry-search.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { type ChosenKeys, prefixFlag } from '../frame/args/grammar.js';
 
@@ -41,7 +41,9 @@ export function searchOf(flags: Values, { key, isPrefix }: ChosenKeys): EntrySea
  */
 export function entryKindsOf(name: string): string[] {
   if (SEARCH_KINDS.includes(name)) return [name];
-  return SEARCH_KINDS.filter((kind) => name !== '' && kind.startsWith(name));
+  return SEARCH_KINDS.filter(
+    (kind) => name !== '' && kind.startsWith(name) && !UNABRIDGED_KINDS.includes(kind),
+  );
 }
 
 /** @throws CommandFailure */

@@ -7,6 +7,7 @@ import { groupingOf } from '../../cli/files/grouping.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { fillLines } from '../../cli/frame/catalog/wrap.js';
 import { shownKey } from '../../cli/output/shown-value.js';
 import { argumentsOf, MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 import { LOG_FLAGS } from '../../cli/wal/log-flags.js';
@@ -37,7 +38,7 @@ const COLUMNS = ['PUTS', 'DELETES', 'BYTES'];
 export default class WalStat extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Shows the most frequently written keys in a WAL';
   static override description =
-    'Adds up the writes in the WAL of a running or stopped member, by prefix or, with `--by key`, by key. Requests that are known to have changed nothing are only counted. The WAL has the most recent writes; older ones were purged after snapshots.';
+    'Adds up the writes in the WAL of a running or stopped member, by prefix or, with `--by key`, by key, including writes of the v2 API and the keys that ended leases deleted. Requests that are known to have changed nothing are only counted. The WAL has the most recent writes; older ones were purged after snapshots.';
   static override knownAs = ['wal stats|status|top'];
   static override formats = ['simple', 'json', 'table'] as const;
   static override usage = 'wal stat <data dir, WAL dir or files>';
@@ -70,6 +71,7 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
       display.end();
       await this.#print(statistics, by, Number(flags.limit), format);
       if (statistics.isRateOfFiles && format !== 'json') this.terminal.error(FILE_RATE_NOTE);
+      display.tellLimits({ faults: [], notes: statistics.notes });
       display.requireComplete(log.limits());
     });
   }
@@ -94,6 +96,7 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
       table([by.toUpperCase(), ...COLUMNS], [...rows, cells('total', statistics.total)]),
     );
     await this.write(summary(statistics) + uncountedLine(statistics.uncountedBytes));
+    if (this.terminal.outIsTerminal) await this.write(kindLines(statistics, this.terminal.columns));
   }
 }
 
@@ -113,8 +116,15 @@ function summary({ entries, outcomes, perSecond }: LogStatistics): string {
   return `${counted(entries, 'entry', 'entries')}${rate}\n${counts === '' ? '' : `requests to write: ${counts}\n`}`;
 }
 
+function kindLines({ kinds }: LogStatistics, columns = Number.POSITIVE_INFINITY): string {
+  const counts = Object.entries(kinds)
+    .sort(([, a], [, b]) => b - a)
+    .map(([kind, count], at, all) => `${count} ${kind}${at < all.length - 1 ? ',' : ''}`);
+  return counts.length === 0 ? '' : `${fillLines(['by kind:', ...counts], columns).join('\n')}\n`;
+}
+
 function statisticsJson(
-  { entries, outcomes, total, perSecond, uncountedBytes }: LogStatistics,
+  { entries, kinds, outcomes, total, perSecond, uncountedBytes }: LogStatistics,
   by: Grouping,
   shown: LogStatistics['prefixes'],
 ): string {
@@ -127,5 +137,5 @@ function statisticsJson(
   const list =
     by === 'key' ? { keys: groups, uncounted_bytes: uncountedBytes } : { prefixes: groups };
   const fields = { entries, total, writesPerSecond: perSecond, ...list };
-  return `${JSON.stringify({ ...fields, outcomes: Object.fromEntries(counts) })}\n`;
+  return `${JSON.stringify({ ...fields, outcomes: Object.fromEntries(counts), kinds })}\n`;
 }

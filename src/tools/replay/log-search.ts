@@ -1,13 +1,15 @@
 import { counted } from '../../base/counted.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { LogOutcomes } from '../../member/replay/outcomes/log-outcomes.js';
+import { loggedRequestOf } from '../../member/replay/outcomes/logged-request.js';
 import type { Outcome } from '../../member/replay/outcomes/outcome.js';
 import type { LogEntry } from '../../storage/offline/log-reader.js';
 import type { OutcomeKind } from '../../storage/offline/outcome-kinds.js';
 import { decodeEntryContent, type EntryContent, type EntryFilter } from '../wal/decode-entry.js';
-import { type EntrySearch, searchFilter } from '../wal/entry-search.js';
+import { type EntrySearch, entryKindOf, searchFilter, writeFilter } from '../wal/entry-search.js';
 import type { LogLimits } from '../wal/log-limits.js';
-import { LeaseTrail } from './outcomes/lease-trail.js';
+import { deletionOf, type WrittenKeys } from '../wal/written-keys.js';
+import type { LeaseEnds } from './outcomes/lease-ends.js';
 import { type MatchSpan, mayMatch } from './outcomes/may-match.js';
 import type { MemberLog } from './outcomes/member-log.js';
 
@@ -70,11 +72,14 @@ class LogSearch {
   readonly #log: MemberLog;
   readonly #query: LogQuery;
   readonly #options: LogSearchOptions;
-  readonly #leases: LeaseTrail;
+  /** Set if the search asks for keys, whatever their values, and so for the ends of their leases. */
+  readonly #isWantedKey: ((write: WrittenKeys) => boolean) | undefined;
+  readonly #writesWantedKey: EntryFilter;
   readonly #isMatch: EntryFilter;
   /** For an entry that ends the lease of a wanted key, only its kind and its user must match. */
   readonly #isWantedLeaseEnd: EntryFilter;
   #outcomes: LogOutcomes | undefined;
+  #leases: LeaseEnds | undefined;
   #count = 0;
   /** The number of matching entries that may or may not have made one of the wanted revisions. */
   #undecided = 0;
@@ -84,24 +89,26 @@ class LogSearch {
     this.#log = log;
     this.#query = query;
     this.#options = options;
-    this.#leases = new LeaseTrail(search);
+    this.#isWantedKey = search.value === undefined ? writeFilter(search) : undefined;
+    this.#writesWantedKey = searchFilter({ keys: search.keys, objects: search.objects, kinds: [] });
     this.#isMatch = searchFilter(search);
     this.#isWantedLeaseEnd = searchFilter({ kinds: search.kinds, user: search.user });
   }
 
   async run(): Promise<LogSearchResult> {
     const { range, span, revisions, outcomeKinds } = this.#query;
-    if (revisions !== undefined) {
-      this.#outcomes = await this.#options.findOutcomes();
-      requireInLog(revisions, this.#outcomes);
-    }
     // A key may have been attached to its lease before the wanted range.
-    const from = this.#leases.isActive ? 0 : range.from;
-    await this.#log.reader.entries((entry) => this.#visit(entry), {
-      from: Math.max(from, span.from),
-      to: Math.min(range.to, span.to),
-      withReplaced: outcomeKinds.includes('not-committed'),
-    });
+    const from = this.#isWantedKey ? 0 : range.from;
+    try {
+      if (revisions !== undefined) requireInLog(revisions, await this.#findOutcomes());
+      await this.#log.reader.entries((entry) => this.#visit(entry), {
+        from: Math.max(from, span.from),
+        to: Math.min(range.to, span.to),
+        withReplaced: outcomeKinds.includes('not-committed'),
+      });
+    } finally {
+      await this.#leases?.close();
+    }
     return { count: this.#count, limits: this.#limits() };
   }
 
@@ -111,18 +118,38 @@ class LogSearch {
     if (this.#outcomes !== undefined) return this.#take(entry, this.#outcomes);
     // Working out the outcomes takes further passes over the log. It is put off until an entry
     // needs one, so that a search without any match stays quick.
-    const isFound = entry.index >= range.from && this.#isMatch(decodeEntryContent(entry));
-    if (!isFound && !this.#leases.isAffectedBy(entry)) return undefined;
-    return this.#options.findOutcomes().then((outcomes) => {
-      this.#outcomes = outcomes;
-      return this.#take(entry, outcomes);
-    });
+    const content = decodeEntryContent(entry);
+    const isNeeded = this.#isWantedKey
+      ? entryKindOf(content) === 'lease_revoke' || this.#writesWantedKey(content)
+      : entry.index >= range.from && this.#isMatch(content);
+    if (!isNeeded) return undefined;
+    return this.#findOutcomes().then((outcomes) => this.#take(entry, outcomes));
+  }
+
+  async #findOutcomes(): Promise<LogOutcomes> {
+    this.#outcomes = await this.#options.findOutcomes();
+    if (this.#isWantedKey) this.#leases = await this.#log.leaseEnds();
+    return this.#outcomes;
   }
 
   #take(entry: LogEntry, outcomes: LogOutcomes): Promise<void> | undefined {
+    const leases = this.#leases;
+    if (leases === undefined) return this.#report(entry, outcomes, false);
+    const logged = loggedRequestOf(entry);
+    const report = (endsLease: boolean) => {
+      leases.take(entry, logged);
+      return this.#report(entry, outcomes, endsLease);
+    };
+    if (logged.kind !== 'leaseRevoke') return report(false);
+    return leases
+      .of(entry, logged.request.ID)
+      .then(({ keys }) => report(keys.some(({ key }) => this.#isWantedKey?.(deletionOf(key)))));
+  }
+
+  /** @param endsLease whether the entry ends a lease that a wanted key has, or may have */
+  #report(entry: LogEntry, outcomes: LogOutcomes, endsLease: boolean): Promise<void> | undefined {
     const { range, revisions, outcomeKinds } = this.#query;
     const outcome = outcomes.of(entry);
-    const endsLease = this.#leases.isAffectedBy(entry) && this.#leases.take(entry, outcome);
     if (entry.index < range.from) return undefined;
     if (outcomeKinds.length > 0 && !outcomeKinds.includes(outcome.kind)) return undefined;
     const madeWanted = revisions === undefined ? 'yes' : madeRevision(entry, revisions, outcomes);
@@ -140,7 +167,8 @@ class LogSearch {
 
   #limits(): LogLimits {
     const { range } = this.#query;
-    const { faults, notes } = this.#log.limits(range);
+    const { faults, notes: ofLog } = this.#log.limits(range);
+    const notes = [...ofLog, ...(this.#leases?.notes ?? [])];
     const undecided = `${counted(this.#undecided, 'more entry', 'more entries')} may have made these revisions; leave out --rev to see them`;
     // If nothing was found, the reason may be that the member has purged the older files.
     const { firstIndex } = this.#log.reader.outline;

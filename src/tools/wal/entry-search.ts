@@ -5,17 +5,43 @@ import {
 } from '../../protocol/proto/text/message-schema.js';
 import { INTERNAL_RAFT_REQUEST } from '../../protocol/proto/text/request-schemas.js';
 import type { ObjectSelector } from '../decoding/object-selector.js';
-import type { EntryFilter } from './decode-entry.js';
+import type { EntryContent, EntryFilter } from './decode-entry.js';
+import { v2KeysOf, v2KindOf, v2RequestOf, v2WriteOf } from './v2-requests.js';
 import { type WrittenKeys, writtenKeys } from './written-keys.js';
 
 /** The entry kind for membership changes. */
 const MEMBER_CHANGE = 'conf_change';
 
-/** The kinds that {@link searchFilter} knows: the names that `dump-logs -w json` prints. */
-export const SEARCH_KINDS: readonly string[] = [
-  ...INTERNAL_RAFT_REQUEST.fields.map(({ name }) => name).filter(isRequestName),
-  MEMBER_CHANGE,
+const REQUEST_KINDS = INTERNAL_RAFT_REQUEST.fields.map(({ name }) => name).filter(isRequestName);
+
+/** What `dump-logs -w json` calls every request to the v2 store, also those of the members. */
+const ANY_V2_REQUEST = 'v2_request';
+
+/** The kinds that must be named in full. `no` is kubectl's word for nodes, and not for `noop`. */
+export const UNABRIDGED_KINDS: readonly string[] = [
+  'v2_read',
+  'v2_sync',
+  ANY_V2_REQUEST,
+  'noop',
+  'unknown',
 ];
+
+/** The kinds that {@link searchFilter} knows. */
+export const SEARCH_KINDS: readonly string[] = [
+  ...REQUEST_KINDS,
+  MEMBER_CHANGE,
+  ...UNABRIDGED_KINDS,
+];
+
+/** Returns the one of {@link SEARCH_KINDS} by which an entry is found and counted. */
+export function entryKindOf(content: EntryContent): string {
+  if (content.kind === 'conf' || content.kind === 'conf2') return MEMBER_CHANGE;
+  if (content.kind === 'unknown') return 'unknown';
+  const { request } = content;
+  if (content.kind === 'v2') return v2KindOf(request);
+  const kind = REQUEST_KINDS.find((name) => request.values.has(name));
+  return kind ?? (request.unknown.length === 0 ? 'noop' : 'unknown');
+}
 
 /**
  * What `wal grep` or `wal follow` looks for in a log. An entry must match all criteria. In a
@@ -39,17 +65,14 @@ export function searchFilter(search: EntrySearch): EntryFilter {
   const { user, kinds } = search;
   const isWantedWrite = writeFilter(search);
   return (content) => {
-    if (content.kind === 'conf') {
-      const isWanted = kinds.length === 0 || kinds.includes(MEMBER_CHANGE);
-      return isWanted && isWantedWrite === undefined && user === undefined;
-    }
-    if (content.kind !== 'request') return false;
-    const { request } = content;
-    if (kinds.length > 0 && !kinds.some((kind) => messageOf(request, kind) !== undefined)) {
-      return false;
-    }
-    if (user !== undefined && userOf(request) !== user) return false;
-    return isWantedWrite === undefined || [...writtenKeys(request)].some(isWantedWrite);
+    const isAnyV2 = kinds.includes(ANY_V2_REQUEST) && v2RequestOf(content) !== undefined;
+    if (kinds.length > 0 && !isAnyV2 && !kinds.includes(entryKindOf(content))) return false;
+    const request = content.kind === 'request' ? content.request : undefined;
+    if (user !== undefined && (request === undefined || userOf(request) !== user)) return false;
+    if (isWantedWrite === undefined) return true;
+    const v2Write = v2WriteOf(content);
+    if (v2Write !== undefined) return v2KeysOf(v2Write).some(isWantedWrite);
+    return request !== undefined && [...writtenKeys(request)].some(isWantedWrite);
   };
 }
 

@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import {
   bytesOf,
   type DecodedMessage,
@@ -76,11 +77,19 @@ export function withWrites(
   return { ...message, values: new Map(fields.filter(([, kept]) => kept.length > 0)) };
 }
 
+export function oneKey(key: Buffer): Pick<WrittenKeys, 'key' | 'end'> {
+  return { key, end: Buffer.concat([key, FIRST_BYTE]) };
+}
+
+export function deletionOf(key: Buffer): WrittenKeys {
+  return { ...oneKey(key), isDelete: true, value: EMPTY_BYTES };
+}
+
 function writeOf(message: DecodedMessage, isDelete: boolean): WrittenKeys {
   const key = bytesOf(message, 'key');
   const rangeEnd = isDelete ? bytesOf(message, 'range_end') : Buffer.alloc(0);
   const value = isDelete ? Buffer.alloc(0) : bytesOf(message, 'value');
   const shared = { isDelete, key, value };
-  if (rangeEnd.length === 0) return { ...shared, end: Buffer.concat([key, FIRST_BYTE]) };
+  if (rangeEnd.length === 0) return { ...shared, ...oneKey(key) };
   return { ...shared, end: rangeEnd.equals(FIRST_BYTE) ? undefined : rangeEnd };
 }

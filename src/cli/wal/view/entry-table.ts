@@ -9,7 +9,14 @@ import { fillLines } from '../../frame/catalog/wrap.js';
 import type { Terminal } from '../../frame/terminal/terminal.js';
 import { clipped, textWidth } from '../../output/text-width.js';
 import { fieldsText } from '../../read/change-lines.js';
-import { type Members, requestWords, valueWords, writeWords } from './entry-words.js';
+import {
+  leaseEndWords,
+  leaseWords,
+  type Members,
+  requestWords,
+  valueWords,
+  writeWords,
+} from './entry-words.js';
 
 /** Bounds that are at most this far apart are shown as one estimated time. */
 const ESTIMATE_MILLIS = 15_000;
@@ -77,25 +84,35 @@ export class EntryTable {
     // The mark changes what the line means, so the words are cut to leave room for it.
     const mark = this.#markOf(described);
     const suffix = clipped(mark && `${GAP}[${mark}]`, Math.floor(this.#widths.line / 2));
-    const text = clipped(cells + this.#wordsOf(described), this.#widths.line - textWidth(suffix));
+    const room = this.#widths.line - textWidth(suffix);
+    const [words, ...continued] = this.#wordsOf(described, room - cells.length);
+    const text = clipped(cells + words, room);
+    const indent = this.#cells('', '', '') + GAP;
+    const below = continued.map((each) => clipped(indent + each, this.#widths.line));
     const isEvent = writes.length === 0 && isClusterEvent(entry);
     const line = (isEvent ? this.#colours.cyan(text) : text) + this.#colours.yellow(suffix);
     const details = this.#listsFields
       ? writes.flatMap((each) => fieldLines(each, writes.length > 1, this.#widths.line))
       : [];
-    return [...date, line, ...details].join('\n');
+    return [...date, line, ...below, ...details].join('\n');
   }
 
-  #wordsOf(described: DescribedEntry): string {
+  /** The keys of a lease get a second line, if the first has no room for them. */
+  #wordsOf(described: DescribedEntry, room: number): string[] {
     const { logged, writes, moreWrites } = described;
     const user = 'caller' in logged ? logged.caller.username : '';
     // etcd revokes an expired lease in the name of root.
     const isNamed = user !== '' && !(logged.kind === 'leaseRevoke' && user === 'root');
     const [only] = writes.length + moreWrites === 1 && !this.#listsFields ? writes : [];
     const [value, sender] = [only && valueWords(only), isNamed && `by ${shownText(user)}`];
+    const [request, deleted] = [requestWords(described, this.#members), leaseEndWords(described)];
+    if (deleted !== '') {
+      const lines = [joined(request, sender), joined(deleted, value)];
+      return textWidth(lines.join(': ')) > room ? lines : [lines.join(': ')];
+    }
     // The end of a line may be cut off. Every Kubernetes object is written by the same user.
     const details = only?.object ? [value, sender] : [sender, value];
-    return [requestWords(described, this.#members), ...details].filter(Boolean).join(GAP);
+    return [joined(request, ...details, only && leaseWords(only))];
   }
 
   #markOf({ entry, logged, status, outcome, writes }: DescribedEntry): string {
@@ -135,6 +152,10 @@ export function paragraphs(sentences: readonly string[], terminal: Terminal): st
   return lines.map((line) => `${line}\n`).join('');
 }
 
+function joined(...parts: (string | false | undefined)[]): string {
+  return parts.filter(Boolean).join(GAP);
+}
+
 function lineWidth({ outIsTerminal, columns = DEFAULT_COLUMNS }: Terminal): number {
   return outIsTerminal ? columns : Number.POSITIVE_INFINITY;
 }
@@ -143,10 +164,12 @@ function fieldLines(write: DescribedWrite, isNamed: boolean, width: number): str
   const { fields = [], moreFields = 0 } = write.change ?? {};
   const lines = fields.map((field) => fieldsText({ fields: [field], moreFields: 0 }));
   if (moreFields > 0) lines.push(`and ${moreFields} more`);
-  if (fields.length === 0 && write.write.kind === 'put') lines.push(valueWords(write));
+  if (fields.length === 0) lines.push(valueWords(write));
+  lines.push(leaseWords(write));
   return [
     ...(isNamed ? [`    ${writeWords(write)}`] : []),
     ...lines
+      .filter(Boolean)
       .flatMap((line) => fillLines(line.split(' '), width - FIELD_INDENT.length))
       .map((line) => FIELD_INDENT + line),
   ];

@@ -18,6 +18,8 @@ import type { DescribedEntry } from '../../../tools/read/wal-view/wal-view.js';
 import { timeOf } from '../../../tools/sources/logged-writes.js';
 import { timeText } from '../../../tools/sources/time/moment.js';
 import { decodeEntryContent } from '../../../tools/wal/decode-entry.js';
+import { entryKindOf } from '../../../tools/wal/entry-search.js';
+import { v2WriteOf } from '../../../tools/wal/v2-requests.js';
 import { writtenKeys } from '../../../tools/wal/written-keys.js';
 import { fieldsText } from '../../read/change-lines.js';
 
@@ -40,7 +42,7 @@ export function requestWords(described: DescribedEntry, members: Members): strin
   const { entry, logged, election, writes, moreWrites } = described;
   if (election !== undefined) return electionWords(entry.term, election, members);
   const [first] = writes;
-  if (first !== undefined) {
+  if (first !== undefined && logged.kind !== 'leaseRevoke') {
     const more = writes.length - 1 + moreWrites;
     return writeWords(first) + (more > 0 ? ` and ${counted(more, 'more write')}` : '');
   }
@@ -48,9 +50,12 @@ export function requestWords(described: DescribedEntry, members: Members): strin
     case 'conf':
       return memberChangeWords(logged.request, members.names);
     case 'idle':
-      return entry.data.length === 0 ? `empty entry in term ${entry.term}` : 'read';
+      if (entry.data.length === 0) return `empty entry in term ${entry.term}`;
+      return entryKindOf(decodeEntryContent(entry)) === 'v2_sync'
+        ? 'v2 check for expired keys'
+        : 'read';
     case 'other':
-      return entry.type === 0 ? 'write to the v2 store' : 'change several members';
+      return entry.type === 0 ? v2Words(entry) : 'change several members';
     case 'unreadable':
       return `unknown request (${humanizeBytes(entry.data.length)})`;
     case 'follow':
@@ -58,6 +63,17 @@ export function requestWords(described: DescribedEntry, members: Members): strin
     default:
       return otherWords(logged, members.names);
   }
+}
+
+/** Says which keys the end of a lease has deleted. Returns an empty text for other entries. */
+export function leaseEndWords({ leaseEnd, outcome, writes: [first] }: DescribedEntry): string {
+  if (leaseEnd === undefined) return '';
+  if (first === undefined) return outcome.changesKeys ? 'delete unknown keys' : '';
+  const { keys, isComplete } = leaseEnd;
+  if (keys.length === 1) return writeWords(first) + (isComplete ? '' : ' and maybe others');
+  const bound = isComplete ? '' : 'at least ';
+  const doubt = keys.every(({ isCertain }) => isCertain) ? bound : 'maybe ';
+  return `${writeWords(first)} and ${doubt}${counted(keys.length - 1, 'more key')}`;
 }
 
 export function writeWords({ write, object, demanded, isAlternative }: DescribedWrite): string {
@@ -69,14 +85,41 @@ export function writeWords({ write, object, demanded, isAlternative }: Described
   return `${doubt}${demanded === undefined ? 'put' : conditional} ${name ?? shownKey(write.key)}`;
 }
 
-/** Describes what a put stores: the changed fields, or else a short value, or else the size. */
-export function valueWords({ write, change, isEncoded }: DescribedWrite): string {
-  if (write.kind === 'delete') return '';
+/**
+ * Describes what a put stores: the changed fields, or else a short value, or else the size. Of a
+ * deletion, it shows a short old value.
+ */
+export function valueWords({ write, change, isEncoded, removed }: DescribedWrite): string {
+  if (write.kind === 'delete')
+    return removed && !isEncoded && isShort(removed) ? `was ${shownKey(removed)}` : '';
   const { value } = write;
   if (value === undefined) return '(keeps its value)';
   if (change !== undefined && change.fields.length > 0) return fieldsText(change);
-  const isShown = !isEncoded && value.length <= MAX_SHOWN_BYTES && plainText(value) !== undefined;
-  return isShown ? `= ${shownKey(value)}` : `(${humanizeBytes(value.length)})`;
+  return storedWords(value, isEncoded);
+}
+
+export function leaseWords({ write }: DescribedWrite): string {
+  return write.kind === 'put' && write.lease ? `lease ${hex(write.lease)}` : '';
+}
+
+function storedWords(value: Buffer, isHidden: boolean): string {
+  return !isHidden && isShort(value) ? `= ${shownKey(value)}` : `(${humanizeBytes(value.length)})`;
+}
+
+function isShort(value: Buffer): boolean {
+  return value.length <= MAX_SHOWN_BYTES && plainText(value) !== undefined;
+}
+
+function v2Words(entry: DescribedEntry['entry']): string {
+  const write = v2WriteOf(decodeEntryContent(entry));
+  if (write === undefined) return 'write to the v2 store';
+  const { verb, key, value, isDelete, isDirectory, isOfAuth, expiresMillis } = write;
+  const words = [
+    `v2 ${verb} ${isDirectory ? 'directory ' : ''}${shownKey(key)}`,
+    !isDelete && !isDirectory && verb !== 'refresh' && storedWords(value, isOfAuth),
+    expiresMillis !== undefined && `expires at ${timeText(expiresMillis)}`,
+  ];
+  return words.filter(Boolean).join('  ');
 }
 
 /** Returns `cp2 (8e9e05c52164694d)`, or only the id if the name is unknown. */

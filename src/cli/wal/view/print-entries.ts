@@ -55,7 +55,7 @@ export async function printEntries(
     }
   };
   try {
-    await view.describe(choice, async (described) => {
+    const notes = await view.describe(choice, async (described) => {
       const revision = options.foldsCompactions ? compactedRevision(described) : undefined;
       if (revision === undefined || compactions.count === 0) {
         await addNotesBefore(described.entry.index);
@@ -64,6 +64,7 @@ export async function printEntries(
       if (revision !== undefined) compactions = { count: compactions.count + 1, revision };
     });
     await addNotesBefore(Number.POSITIVE_INFINITY);
+    for (const note of notes) await add(table.note(note));
   } finally {
     await lines.flush();
   }

@@ -13,6 +13,8 @@ export interface DescribedWrite extends RequestedWrite {
   readonly object: ObjectName | undefined;
   /** Whether the value is encoded by Kubernetes. It may be a Secret, so its bytes are not shown. */
   readonly isEncoded: boolean;
+  /** The value that a deletion has removed, if that is known. */
+  readonly removed?: Buffer | undefined;
   /** How the value differs from the one that it replaces, if that is known. */
   readonly change: Pick<ChangeSummary, 'fields' | 'moreFields'> | undefined;
 }
@@ -30,10 +32,15 @@ export async function describeWrite(
     if (!isOneKey(write.range)) return plain;
     const key = keyBytes(write.range.start);
     const last = values.latest(key);
-    const object = last
-      ? objectNameOf(key, decodeValue(key, last, decoding))
-      : objectNameOfKey(key);
-    return { ...plain, object };
+    if (last === undefined) return { ...plain, object: objectNameOfKey(key) };
+    const decoded = decodeValue(key, last, decoding);
+    const removed = outcome.kind === 'applied' && !requested.isAlternative ? last : undefined;
+    return {
+      ...plain,
+      object: objectNameOf(key, decoded),
+      isEncoded: decoded !== undefined,
+      removed,
+    };
   }
   const { key, value } = write;
   if (value === undefined) return plain;

@@ -1,4 +1,5 @@
-import { keyText } from '../../../base/bytes.js';
+import { EMPTY_BYTES, keyText } from '../../../base/bytes.js';
+import { boundsOf } from '../../../base/range-bounds.js';
 import { demandedRevision } from '../../../member/replay/outcomes/known-keys.js';
 import { type LoggedRequest, operationOf } from '../../../member/replay/outcomes/logged-request.js';
 import type { Outcome } from '../../../member/replay/outcomes/outcome.js';
@@ -9,6 +10,7 @@ import {
   writeOf,
 } from '../../../member/replay/outcomes/writes.js';
 import type { Compare, RequestOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { LeaseEnd } from '../../replay/outcomes/lease-ends.js';
 
 export interface RequestedWrite {
   readonly write: KeyWrite;
@@ -29,6 +31,14 @@ export function requestedWrites(logged: LoggedRequest, { succeeded }: Outcome): 
   if (succeeded === true || compare.length === 0 || ifFailed.length === 0) return ifHeld;
   if (succeeded === false) return ifFailed;
   return [...ifHeld, ...ifFailed].map((each) => ({ ...each, isAlternative: true }));
+}
+
+export function leaseDeletions({ keys }: LeaseEnd): RequestedWrite[] {
+  return keys.map(({ key, isCertain }) => ({
+    write: { kind: 'delete', range: boundsOf({ key, rangeEnd: EMPTY_BYTES }) },
+    isAlternative: !isCertain,
+    demanded: undefined,
+  }));
 }
 
 function writesIn(branch: readonly RequestOp[], conditions: readonly Compare[]): RequestedWrite[] {

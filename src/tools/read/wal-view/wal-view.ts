@@ -11,6 +11,7 @@ import { findLog, type LogFiles } from '../../../storage/offline/find-log.js';
 import type { EntryRange, LogEntry } from '../../../storage/offline/log-reader.js';
 import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
+import { type LeaseEnd, LeaseEnds } from '../../replay/outcomes/lease-ends.js';
 import { MemberLog, type MemberLogOptions } from '../../replay/outcomes/member-log.js';
 import type { TimeBounds, Timeline } from '../../sources/time/timeline.js';
 import type { WrittenKeys } from '../../wal/written-keys.js';
@@ -18,7 +19,7 @@ import { timelineOfEntries } from '../log-period.js';
 import { type DescribedWrite, describeWrite } from './describe-write.js';
 import { EarlierValues } from './earlier-values.js';
 import { MemberSurvey } from './member-survey.js';
-import { requestedWrites } from './requested-writes.js';
+import { leaseDeletions, requestedWrites } from './requested-writes.js';
 import type { Election } from './terms.js';
 import { filesFrom, tailOf } from './wal-tail.js';
 
@@ -34,6 +35,8 @@ export interface DescribedEntry {
   readonly outcome: Outcome;
   readonly time: TimeBounds;
   readonly election: Election | undefined;
+  /** Set for the end of a lease, whose `writes` are the deletions of its keys. */
+  readonly leaseEnd?: LeaseEnd | undefined;
   readonly writes: readonly DescribedWrite[];
   /** The number of writes that are not listed. */
   readonly moreWrites: number;
@@ -69,11 +72,13 @@ interface Parts {
  */
 export class WalView {
   readonly parts: Parts;
+  readonly #fs: Fs;
   readonly #values: EarlierValues;
   readonly #decoding: DecodeOptions;
 
   private constructor(fs: Fs, parts: Parts, decoding: DecodeOptions) {
     this.parts = parts;
+    this.#fs = fs;
     this.#values = new EarlierValues(fs, parts.outcomes.facts?.path);
     this.#decoding = decoding;
   }
@@ -128,13 +133,17 @@ export class WalView {
     return new WalView(fs, { log, files, entries, survey, outcomes, timeline }, decoding);
   }
 
-  /** Describes the chosen entries, in the order in which they were written. */
+  /**
+   * Describes the chosen entries, in the order in which they were written.
+   * @returns lines for the user about what the descriptions may lack
+   */
   async describe(
     choice: EntryChoice,
     take: (entry: DescribedEntry) => void | Promise<void>,
-  ): Promise<void> {
+  ): Promise<string[]> {
     const { entries, outcomes, timeline } = this.parts;
     const { from = 0, to, withReplaced, isWanted } = choice;
+    const leases = await LeaseEnds.open(this.#fs, entries, outcomes);
     let next = 0;
     const visit = (entry: LogEntry): Promise<void> | undefined => {
       const isReplaced = entry.status === 'replaced';
@@ -143,20 +152,30 @@ export class WalView {
         next = entry.index + 1;
       }
       const [logged, outcome] = [loggedRequestOf(entry), outcomes.of(entry)];
-      const remember = (): void => this.#values.take(logged, outcome);
+      const remember = (): void => {
+        this.#values.take(logged, outcome);
+        leases.take(entry, logged);
+      };
       if (entry.index < from || isWanted?.(entry) === false) return void remember();
       const status = outcomes.isCommitted(entry) ? 'committed' : entry.status;
       // The timeline has the time of the entry that took this index in the end.
       const time = isReplaced
         ? { notBefore: undefined, notAfter: undefined }
         : timeline.boundsOf(entry.index);
-      return this.#described({ entry, logged, outcome, status, time }, choice)
+      const ending =
+        logged.kind === 'leaseRevoke' ? leases.of(entry, logged.request.ID) : undefined;
+      return Promise.resolve(ending)
+        .then((leaseEnd) =>
+          this.#described({ entry, logged, outcome, status, time, leaseEnd }, choice),
+        )
         .then(take)
         .then(remember);
     };
     try {
       await entries.entries(visit, { to, withReplaced });
+      return leases.notes;
     } finally {
+      await leases.close();
       await this.#values.close();
     }
   }
@@ -192,7 +211,9 @@ export class WalView {
     known: Omit<DescribedEntry, 'election' | 'writes' | 'moreWrites'>,
     { isWantedWrite }: Pick<EntryChoice, 'isWantedWrite'>,
   ): Promise<DescribedEntry> {
-    const all = requestedWrites(known.logged, known.outcome);
+    const all = known.leaseEnd
+      ? leaseDeletions(known.leaseEnd)
+      : requestedWrites(known.logged, known.outcome);
     const matching = all.filter(({ write }) => isWantedWrite?.(writtenKeysOf(write)) === true);
     const writes: DescribedWrite[] = [];
     for (const write of (matching.length > 0 ? matching : all).slice(0, MAX_WRITES)) {

@@ -1,91 +1,76 @@
-import { EMPTY_BYTES, type KeyText, keyText } from '../../../base/bytes.js';
-import { isOneKey, isWithin } from '../../../base/range-bounds.js';
+import { type KeyText, keyText } from '../../../base/bytes.js';
+import { isWithin } from '../../../base/range-bounds.js';
 import { MAX_KEYS } from '../../../member/replay/outcomes/known-keys.js';
-import {
-  type LoggedRequest,
-  loggedRequestOf,
-  operationOf,
-} from '../../../member/replay/outcomes/logged-request.js';
+import { type LoggedRequest, operationOf } from '../../../member/replay/outcomes/logged-request.js';
 import type { Outcome } from '../../../member/replay/outcomes/outcome.js';
 import {
   forEachWrite,
   type KeyWrite,
-  type Put,
+  keysOf,
   writeOf,
 } from '../../../member/replay/outcomes/writes.js';
-import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
-import { type EntrySearch, writeFilter } from '../../wal/entry-search.js';
+import { SortedRows } from '../../../storage/backend/sorted-rows.js';
 
-/**
- * Lets `wal grep KEY` show the end of the lease that deleted a key. The entry that revokes a lease
- * names no key, so this class tracks which leases the log's puts have given to the wanted keys.
- */
+/** Tracks which keys the requests of a log have attached to each lease. */
 export class LeaseTrail {
-  /** Whether the search asks for keys, whatever their values. */
-  readonly isActive: boolean;
-  readonly #isWanted: (put: Put) => boolean;
+  /** Whether keys were left out, because there were too many. */
+  hasDroppedKeys = false;
   /** The leases that each key may have. There are several if an outcome is unknown. */
-  readonly #leases = new Map<KeyText, Set<bigint>>();
-  readonly #keys = new Map<bigint, Set<KeyText>>();
+  readonly #leases = new SortedRows<Set<bigint>>();
+  /** The keys of each lease, and whether each has that lease for certain. */
+  readonly #keys = new Map<bigint, Map<KeyText, boolean>>();
 
-  constructor(search: EntrySearch) {
-    const filter = search.value === undefined ? writeFilter(search) : undefined;
-    this.isActive = filter !== undefined;
-    this.#isWanted = ({ key }) => {
-      const end = Buffer.concat([key, Buffer.of(0)]);
-      return filter?.({ isDelete: false, key, end, value: EMPTY_BYTES }) === true;
-    };
+  keysOf(lease: bigint): ReadonlyMap<KeyText, boolean> {
+    return this.#keys.get(lease) ?? new Map();
   }
 
-  /**
-   * Whether {@link take} must get an entry. This is cheaper than working out the entry's outcome.
-   */
-  isAffectedBy(entry: EntryFields): boolean {
-    if (!this.isActive) return false;
-    const logged = loggedRequestOf(entry);
-    let isAffected = logged.kind === 'leaseRevoke' && this.#keys.has(logged.request.ID);
-    forEachWrite(operationOf(logged), (write) => {
-      const attaches = write.kind === 'put' && Boolean(write.lease) && this.#isWanted(write);
-      isAffected ||= attaches || this.#trackedIn(write).length > 0;
-    });
-    return isAffected;
-  }
-
-  /** Returns whether the entry ends a lease that a wanted key has, or may have. */
-  take(entry: EntryFields, outcome: Outcome): boolean {
-    if (outcome.changesKeys === false) return false;
-    const logged = loggedRequestOf(entry);
+  take(logged: LoggedRequest, outcome: Outcome): void {
     if (logged.kind === 'leaseRevoke') {
-      const keys = [...(this.#keys.get(logged.request.ID) ?? [])];
-      for (const key of outcome.changesKeys ? keys : []) this.#detach(key, logged.request.ID);
-      return keys.length > 0;
+      const [{ ID }, isApplied] = [logged.request, outcome.kind === 'applied'];
+      if (!isApplied && outcome.changesKeys === false) return;
+      for (const key of this.keysOf(ID).keys()) this.#detach(key, ID, isApplied);
     }
+    if (outcome.changesKeys === false) return;
     for (const [write, isCertain] of writesOf(logged, outcome)) {
       if (write.kind === 'put' && write.lease === undefined) continue;
-      for (const key of isCertain ? this.#trackedIn(write) : []) {
-        for (const lease of this.#leases.get(key) ?? []) this.#detach(key, lease);
+      for (const key of this.#trackedIn(write)) {
+        for (const lease of this.#leases.get(key) ?? []) this.#detach(key, lease, isCertain);
       }
-      if (write.kind === 'put' && write.lease && this.#isWanted(write))
-        this.#attach(keyText(write.key), write.lease);
+      if (write.kind === 'put' && write.lease)
+        this.attach(keyText(write.key), write.lease, isCertain);
     }
-    return false;
+  }
+
+  attach(key: KeyText, lease: bigint, isCertain: boolean): void {
+    if (this.#leases.size >= MAX_KEYS) {
+      this.hasDroppedKeys = true;
+      return;
+    }
+    this.#leases.set(key, (this.#leases.get(key) ?? new Set<bigint>()).add(lease));
+    this.#keys.set(lease, (this.#keys.get(lease) ?? new Map()).set(key, isCertain));
+  }
+
+  /** Call this where entries are missing, which may have written any key. */
+  doubtAll(): void {
+    for (const keys of this.#keys.values()) for (const key of keys.keys()) keys.set(key, false);
   }
 
   #trackedIn(write: KeyWrite): KeyText[] {
-    if (write.kind === 'delete' && !isOneKey(write.range))
-      return [...this.#leases.keys()].filter((key) => isWithin(key, write.range));
-    const key = write.kind === 'put' ? keyText(write.key) : write.range.start;
-    return this.#leases.has(key) ? [key] : [];
+    if (this.#leases.size === 0) return [];
+    const range = keysOf(write);
+    const keys: KeyText[] = [];
+    const cursor = this.#leases.cursor(range.start);
+    for (; cursor.key !== undefined && isWithin(cursor.key, range); cursor.advance())
+      keys.push(cursor.key);
+    return keys;
   }
 
-  #attach(key: KeyText, lease: bigint): void {
-    if (this.#leases.size >= MAX_KEYS) return;
-    this.#leases.set(key, (this.#leases.get(key) ?? new Set<bigint>()).add(lease));
-    this.#keys.set(lease, (this.#keys.get(lease) ?? new Set<KeyText>()).add(key));
-  }
-
-  #detach(key: KeyText, lease: bigint): void {
+  #detach(key: KeyText, lease: bigint, isCertain: boolean): void {
     const [leases, keys] = [this.#leases.get(key), this.#keys.get(lease)];
+    if (!isCertain) {
+      keys?.set(key, false);
+      return;
+    }
     if (leases?.delete(lease) && leases.size === 0) this.#leases.delete(key);
     if (keys?.delete(key) && keys.size === 0) this.#keys.delete(lease);
   }

@@ -1,9 +1,13 @@
 import type { FileTimes, Fs } from '../../../base/platform/files/fs.js';
+import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
+import type { LogEntry } from '../../../storage/offline/log-reader.js';
 import type { OutcomeKind } from '../../../storage/offline/outcome-kinds.js';
 import { prefixOf } from '../../files/keys/disk-usage.js';
 import { LargestKeys } from '../../files/keys/largest-keys.js';
 import { decodeEntryContent } from '../../wal/decode-entry.js';
-import { withBranch, writtenKeys } from '../../wal/written-keys.js';
+import { entryKindOf } from '../../wal/entry-search.js';
+import { v2WriteOf } from '../../wal/v2-requests.js';
+import { deletionOf, type WrittenKeys, withBranch, writtenKeys } from '../../wal/written-keys.js';
 import type { MemberLog } from './member-log.js';
 
 /*
@@ -26,6 +30,10 @@ export interface Writes {
 
 export interface LogStatistics {
   readonly entries: number;
+  /** Number of entries, by the kind with which `wal grep` finds them. */
+  readonly kinds: Readonly<Record<string, number>>;
+  /** Lines for the user about writes that may not be counted. */
+  readonly notes: readonly string[];
   /** Number of requests to write keys, by their outcome. */
   readonly outcomes: Readonly<Partial<Record<OutcomeKind, number>>>;
   readonly total: Readonly<Writes>;
@@ -58,6 +66,8 @@ export interface StatisticsOptions {
   readonly period?: Period | undefined;
   /** Whether the files were just unpacked, so that their timestamps mean nothing. */
   readonly isUnpacked?: boolean;
+  /** Whether to count only the writes that a replay sends: none of the v2 API or of a lease's end. */
+  readonly isForReplay?: boolean;
 }
 
 /**
@@ -68,14 +78,12 @@ export interface StatisticsOptions {
 export async function logStatistics(
   fs: Fs,
   log: MemberLog,
-  { by, depth, separator, period: dated, isUnpacked }: StatisticsOptions,
+  { by, depth, separator, period: dated, isUnpacked, isForReplay = false }: StatisticsOptions,
 ): Promise<LogStatistics> {
   const isLongEnough =
     dated !== undefined && dated.endMillis - dated.startMillis >= MIN_PERIOD_MILLIS;
   const ofFiles = isUnpacked ? undefined : await periodOfFiles(fs, log);
   const period = isLongEnough ? dated : ofFiles;
-  const known = await log.outcomes();
-  const outcomes: Partial<Record<OutcomeKind, number>> = {};
   const groups = new Map<string, Writes>();
   const keys = new LargestKeys(noWrites, ({ bytes }) => bytes);
   const groupOf = (key: string): Writes => {
@@ -87,26 +95,16 @@ export async function logStatistics(
     return group;
   };
   const total = noWrites();
-  let entries = 0;
   let writesInPeriod = 0;
-  await log.reader.entries((entry) => {
-    entries += 1;
-    const content = decodeEntryContent(entry);
-    if (content.kind !== 'request' || writtenKeys(content.request).next().done) return;
-    const { kind, changesKeys, succeeded } = known.of(entry);
-    outcomes[kind] = (outcomes[kind] ?? 0) + 1;
-    if (changesKeys === false) return;
-    for (const { isDelete, key, value } of writtenKeys(withBranch(content.request, succeeded))) {
-      for (const writes of [groupOf(key.toString('latin1')), total]) {
-        writes[isDelete ? 'deletes' : 'puts'] += 1;
-        writes.bytes += key.length + value.length;
-      }
-      if (period && entry.index > period.from && entry.index <= period.to) writesInPeriod += 1;
+  const counts = await visitWrites(log, isForReplay, (entry, { isDelete, key, value }) => {
+    for (const writes of [groupOf(key.toString('latin1')), total]) {
+      writes[isDelete ? 'deletes' : 'puts'] += 1;
+      writes.bytes += key.length + value.length;
     }
+    if (period && entry.index > period.from && entry.index <= period.to) writesInPeriod += 1;
   });
   return {
-    entries,
-    outcomes,
+    ...counts,
     total,
     uncountedBytes: keys.uncountedBytes,
     prefixes:
@@ -114,6 +112,45 @@ export async function logStatistics(
     isRateOfFiles: period !== undefined && !isLongEnough,
     perSecond: period && (1000 * writesInPeriod) / (period.endMillis - period.startMillis),
   };
+}
+
+/** Counts the entries, and passes on each write that was made or may have been. */
+async function visitWrites(
+  log: MemberLog,
+  isForReplay: boolean,
+  take: (entry: LogEntry, write: WrittenKeys) => void,
+): Promise<Pick<LogStatistics, 'entries' | 'kinds' | 'outcomes' | 'notes'>> {
+  const known = await log.outcomes();
+  const leases = isForReplay ? undefined : await log.leaseEnds();
+  const outcomes: Partial<Record<OutcomeKind, number>> = {};
+  const kinds: Record<string, number> = {};
+  let entries = 0;
+  const takeRequest = (entry: LogEntry): void => {
+    const content = decodeEntryContent(entry);
+    const name = entryKindOf(content);
+    entries += 1;
+    kinds[name] = (kinds[name] ?? 0) + 1;
+    const v2Write = isForReplay ? undefined : v2WriteOf(content);
+    const request = content.kind === 'request' ? content.request : undefined;
+    if (v2Write === undefined && (request === undefined || writtenKeys(request).next().done))
+      return;
+    const { kind, changesKeys, succeeded } = known.of(entry);
+    outcomes[kind] = (outcomes[kind] ?? 0) + 1;
+    if (v2Write !== undefined) take(entry, v2Write);
+    if (request === undefined || changesKeys === false) return;
+    for (const write of writtenKeys(withBranch(request, succeeded))) take(entry, write);
+  };
+  const visit = (entry: LogEntry): Promise<void> | void => {
+    takeRequest(entry);
+    const logged = loggedRequestOf(entry);
+    if (logged.kind !== 'leaseRevoke') return leases?.take(entry, logged);
+    return leases?.of(entry, logged.request.ID).then(({ keys }) => {
+      for (const { key } of keys) take(entry, deletionOf(key));
+      leases.take(entry, logged);
+    });
+  };
+  await log.reader.entries(visit).finally(() => leases?.close());
+  return { entries, kinds, outcomes, notes: leases?.notes ?? [] };
 }
 
 function noWrites(): Writes {

@@ -8,6 +8,7 @@ import {
   type LogReaderOptions,
 } from '../../../storage/offline/log-reader.js';
 import { type LogLimits, limitsOf } from '../../wal/log-limits.js';
+import type { LeaseEnds } from './lease-ends.js';
 import { readStoredFacts } from './read-facts.js';
 
 export interface MemberLogOptions extends LogReaderOptions {
@@ -82,6 +83,12 @@ export class MemberLog {
       ({ LogOutcomes }) => LogOutcomes.find(this.#fs, this.reader, this.facts),
     );
     return this.#outcomes;
+  }
+
+  /** Returns what names the keys of ended leases during one pass. The caller closes it. */
+  async leaseEnds(): Promise<LeaseEnds> {
+    const { LeaseEnds } = await import('./lease-ends.js');
+    return LeaseEnds.open(this.#fs, this.reader, await this.outcomes());
   }
 
   close(): Promise<void> {
