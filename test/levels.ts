@@ -21,7 +21,7 @@ export const FULL_RUN_ONLY: readonly string[] = [
   'test/docs/{alerts,follower,schedules,units}.slow.test.ts',
 
   // Diagnoses on staged faults. `npm test` runs the rules on their recordings.
-  'test/interop/{outages/outages,slowness/slowness,doctor-flags}.test.ts',
+  'test/interop/{outages/outages,slowness/slowness,patroni/failover,doctor-flags}.test.ts',
   'test/e2e/doctor.test.ts',
   'test/tools/doctor/{platforms,settings,systemd}.slow.test.ts',
 

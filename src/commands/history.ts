@@ -24,7 +24,7 @@ import { type HistorySummary, historyQuestion } from '../tools/read/history-ques
 export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
   static override summary = 'Shows the history of a key: revisions, leases, sizes and values';
   static override description =
-    'On a terminal, the changes of many keys are grouped into actions, such as an apply, a "helm upgrade" or a deletion with its cascade, each with the command that reverts it. --actions does that in a pipe and in JSON, and --fields lists individual changes.\n\nShows each change of one key as a diff against the previous value, and the revision at which the available history begins. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from. Where no source has the changes, it names the gap and shows the net difference across it. It reads through restores of the cluster, and shows each as one line; --timeline reads what a restore has dropped.\n\nWith --since, --until or --fields it shows times, and without a key it shows all keys. Times are recorded by an etcdkit member, in its WAL and in incremental backups; under Kubernetes they are estimated from Leases. --namespace, --kind, --name, --selector and --release select Kubernetes objects, in place of the key; beside --namespace, so does KIND/NAME. For a deleted namespace, the command that restores it is printed.';
+    'On a terminal, the changes of many keys are grouped into actions, such as an apply, a "helm upgrade" or a deletion with its cascade, each with the command that reverts it. --actions does that in a pipe and in JSON, and --fields lists individual changes.\n\nShows each change of one key as a diff against the previous value, and the revision at which the available history begins. A terminal gets a table with the time, user, value and lease of each change and the cause of a deletion, where they are known. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from. Where no source has the changes, it names the gap and shows the net difference across it. It reads through restores of the cluster, and shows each as one line; --timeline reads what a restore has dropped.\n\nWith --since, --until or --fields it shows times, and without a key it shows all keys. Times are recorded by an etcdkit member, in its WAL and in incremental backups; under Kubernetes they are estimated from Leases. --namespace, --kind, --name, --selector and --release select Kubernetes objects, in place of the key; beside --namespace, so does KIND/NAME. For a deleted namespace, the command that restores it is printed.';
   static override knownAs = [
     'log|logs|reflog|whatchanged|changes|events|audit|versions KEY',
     'log|logs|reflog|whatchanged|changes|events|audit => --since 1h # To see what has changed',
@@ -73,12 +73,17 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     const hasAdvice =
       layout === 'timed changes' && format === 'simple' && asked.range.rangeEnd.length > 0;
     const namesTimeline = names.length > 0 || layout === 'actions' || hasAdvice;
+    const showsTimes = layout !== 'changes' || isForPerson;
     const options = {
-      ...questionOptions(asked, { wanted, layout, decoding, onNotice }),
+      ...questionOptions(asked, { wanted, showsTimes, decoding, onNotice }),
       namesTimeline,
     };
     const shown = { ...asked, input, terminal, decoding, format: recordFormatOf(format) };
-    const history = await HistoryPrinter.create({ ...shown, hasTimes: layout === 'timed changes' });
+    const history = await HistoryPrinter.create({
+      ...shown,
+      isForPerson,
+      hasTimes: layout === 'timed changes',
+    });
 
     let summary: HistorySummary;
     if (layout === 'actions') {
@@ -89,7 +94,12 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
       const printer = new ActionPrinter({ ...shown, history, connection });
       summary = await this.answer([request], question, printer);
     } else {
-      summary = await this.answer([request], historyQuestion(options), history);
+      try {
+        summary = await this.answer([request], historyQuestion(options), history);
+      } catch (error) {
+        await history.interrupt();
+        throw error;
+      }
     }
     if (selection !== undefined) requireDecided(selection);
     summary.requireMatch(names.join(' + ') || 'the cluster');

@@ -6,6 +6,7 @@ import { hasGcsServer } from './cloud-servers.js';
 import { canMakeNamespaces, canRunContainers } from './container-tools.js';
 import { EARLIER_COMMIT, hasEarlierCommit } from './earlier-build.js';
 import { hasKubernetes, missingKubernetesPrograms } from './kubernetes-programs.js';
+import { hasPatroni } from './patroni-programs.js';
 import { raftScenarios } from './raft-scenarios.js';
 import { missingMinors } from './real-programs.js';
 import { hasS3Server } from './s3-server.js';
@@ -43,12 +44,12 @@ const OPTIONAL_PROGRAMS = [
  * Prints which tests are skipped on this machine and why, both before and after the test run.
  * @throws Error in place of that, if ETCDKIT_REQUIRE_ALL is set
  */
-export default function setup({ name }: TestProject): () => void {
+export default function setup({ name, vitest }: TestProject): () => void {
   globalThis.notesOfTestRun ??= new Set();
   const printed = globalThis.notesOfTestRun;
   const missing = SELF_CONTAINED.includes(name)
     ? missingScenarios()
-    : [...missingServers(), ...missingPrograms()];
+    : [...missingServers(), ...missingPrograms(), ...missingForFullRun(vitest.config.mode)];
   if (process.env.ETCDKIT_REQUIRE_ALL && missing.length > 0) {
     throw new Error(`ETCDKIT_REQUIRE_ALL is set, but these cannot run:\n${missing.join('\n')}`);
   }
@@ -93,6 +94,11 @@ function missingPrograms(): string[] {
     if (error !== undefined) notes.push(`tests that run ${program}: it is not installed`);
   }
   return notes;
+}
+
+function missingForFullRun(mode: string): string[] {
+  if (hasPatroni || mode === 'ci') return [];
+  return ['the failover of Patroni: on Debian 12, apt-get install patroni python3-etcd postgresql'];
 }
 
 function missingScenarios(): string[] {

@@ -172,7 +172,7 @@ export function historyLayout(
 interface QuestionSettings {
   /** The state at which the history ends. */
   readonly wanted: WantedState;
-  readonly layout: HistoryLayout;
+  readonly showsTimes: boolean;
   readonly decoding: DecodeOptions;
   readonly onNotice: (line: string) => void;
 }
@@ -180,7 +180,7 @@ interface QuestionSettings {
 /** Returns what is asked of the sources. Times are costly, and are read only if they are shown. */
 export function questionOptions(
   { range, selection, first, period }: HistoryArguments,
-  { wanted, layout, decoding, onNotice }: QuestionSettings,
+  { wanted, showsTimes, decoding, onNotice }: QuestionSettings,
 ): Parameters<typeof historyQuestion>[0] & { readonly decoding: DecodeOptions } {
   const times = {
     decoding,
@@ -196,7 +196,7 @@ export function questionOptions(
     scope: selection && selectionScope(selection),
     from: first,
     to: wanted.state.revision,
-    period: layout === 'changes' ? undefined : times,
+    period: showsTimes ? times : undefined,
   };
 }
 

@@ -21,14 +21,19 @@ import { type DeletionReport, deletionReports } from '../write/deletion-report.j
 import { clusterFlags, connectionFlags } from '../write/undo-command.js';
 import type { HistoryArguments, HistoryInput } from './history-arguments.js';
 
+/** A table is printed this many changes at a time, so that its columns suit them all. */
+const HELD_CHANGES = 200;
+
 interface HistoryPrinterOptions extends HistoryArguments {
   readonly input: HistoryInput;
   readonly terminal: Terminal;
   /** The format of records, such as JSON lines; undefined if the output is text for people. */
   readonly format: RecordFormat | undefined;
   readonly decoding: DecodeOptions;
-  /** Whether each change is shown with its time. */
+  /** Whether the user has asked for times. */
   readonly hasTimes: boolean;
+  /** Whether the output is text on a terminal, which shows all that is known of each change. */
+  readonly isForPerson: boolean;
 }
 
 /**
@@ -43,7 +48,7 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
   #view: TimedView | undefined;
   /**
    * With `--limit`, the last changes so far, each as a function that returns its text. Only the
-   * changes that are still in this list at the end are formatted.
+   * changes that are still in this list at the end are formatted. Without it, those not yet printed.
    */
   #latest: readonly (() => string)[] = [];
 
@@ -54,30 +59,42 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
 
   static async create(options: HistoryPrinterOptions): Promise<HistoryPrinter> {
     const printer = new HistoryPrinter(options);
-    if (options.hasTimes) printer.#view = await printer.#timedView();
+    if (options.hasTimes || options.isForPerson) printer.#view = await printer.#timedView();
     return printer;
   }
 
   async part(batch: HistoryBatch): Promise<void> {
-    const { terminal, input } = this.#options;
+    const { input, isForPerson } = this.#options;
     const limit = Number(input.flags.limit);
+    const changes =
+      isForPerson || this.#isOneKey ? batch.changes : batch.changes.map(withNotableOrigin);
     const entries =
-      this.#view?.entries(batch) ?? batch.changes.map((change) => () => this.#textOf(change));
-    if (limit > 0) this.#latest = [...this.#latest, ...entries].slice(-limit);
-    else
-      await writeOutput(
-        terminal,
-        mapped(entries, (text) => text()),
-      );
+      this.#view?.entries({ ...batch, changes }) ??
+      changes.map((change) => () => this.#textOf(change));
+    this.#latest = [...this.#latest, ...entries];
+    if (limit > 0) this.#latest = this.#latest.slice(-limit);
+    else if (!isForPerson || !this.#isOneKey || this.#latest.length >= HELD_CHANGES)
+      await this.#flush();
+  }
+
+  /** Prints the changes that were read before a failure, unless only the last ones are wanted. */
+  async interrupt(): Promise<void> {
+    if (this.#options.input.flags.limit === 0n) await this.#flush();
+  }
+
+  async #flush(): Promise<void> {
+    const entries = this.#latest;
+    this.#latest = [];
+    await writeOutput(
+      this.#options.terminal,
+      mapped(entries, (text) => text()),
+    );
   }
 
   async end(result: ReadResult<HistorySummary>): Promise<void> {
     const { terminal, input, names, format } = this.#options;
     const { summary } = result;
-    await writeOutput(
-      terminal,
-      mapped(this.#latest, (text) => text()),
-    );
+    await this.#flush();
     const deletions = await deletionReports(summary, input, names, this.#isToEnd);
     if (format !== undefined) return writeOutput(terminal, [endRecord(summary, deletions, format)]);
     const text = endText(summary, deletions, this.#noChanges(result));
@@ -101,16 +118,19 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
 
   async #timedView(): Promise<TimedView> {
     const { TimedView } = await import('../read/timed-view.js');
-    const { input, names, format } = this.#options;
+    const { lineStyle } = await import('../read/action-lines.js');
+    const { input, names, format, terminal, hasTimes, isForPerson } = this.#options;
     const { flags, given } = input;
     const isMany = !this.#isOneKey;
     const hasLines = flags.summary || (given.has('fields') ? flags.fields : isMany);
+    const untimed = flags.summary ? 'sizes' : 'values';
     return new TimedView({
       decoding: this.#shownDecoding,
       format,
-      layout: hasLines ? 'lines' : 'values',
+      layout: hasTimes && hasLines ? 'lines' : untimed,
+      style: isForPerson ? lineStyle(terminal, true) : undefined,
       showsKey: isMany,
-      folds: isMany && !flags.all,
+      folds: hasTimes && isMany && !flags.all,
       connection: revertFlags(input, names),
     });
   }
@@ -157,6 +177,14 @@ export function revertFlags(input: HistoryInput, names: readonly string[]): stri
   const hasTarget = connectionFlags(input).length > 0 && !names.some(namesCluster);
   const knowsCluster = names.length === 0 || hasTarget;
   return knowsCluster ? [...sourceWords(input, names), ...clusterFlags(input)] : undefined;
+}
+
+/** For a range of keys, scripts get a request only if it names a user or ends a lease. */
+function withNotableOrigin(change: OriginalChange): OriginalChange {
+  const { origin } = change;
+  return origin?.user === '' && origin.endedLease === undefined
+    ? { ...change, origin: undefined }
+    : change;
 }
 
 function endRecord(

@@ -3,15 +3,14 @@
  * `history`, `diff` and `top` print changes with it.
  */
 
-import { keyBytes, keyText } from '../../base/bytes.js';
 import { counted } from '../../base/counted.js';
-import { prefixRange } from '../../base/key-range.js';
 import { plainObject } from '../../base/plain-value.js';
-import { boundsOf, isWithin, type RangeBounds } from '../../base/range-bounds.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import { causeOf } from '../../tools/read/change-facts.js';
 import type { OriginalChange } from '../../tools/sources/change-origins.js';
 import type { RequestOrigin } from '../../tools/sources/source.js';
+import { causeMembers, causeWords } from './fact-words.js';
 import { leaseId } from './go-text.js';
 import { type RecordFormat, recordFields, recordText } from './key-records.js';
 import type { Members } from './record-fields.js';
@@ -46,18 +45,29 @@ export function changeText(change: OriginalChange, options: ChangeTextOptions): 
   if (gap) facts.push(`net of revisions ${gap.from}..${gap.to}`);
   const heading = `revision ${keyValue.modRevision}${name}: ${facts.join(', ')}`;
   if (!options.showsValues) return heading;
+  return [heading, ...diffLines(change, options)].join('\n');
+}
+
+/** Returns the indented lines of the diff below a change. */
+export function diffLines(
+  { isDelete, keyValue, previous }: OriginalChange,
+  options: ShownOptions,
+): string[] {
   const lines = contentDiff(previous, isDelete ? undefined : keyValue, options);
-  return [heading, ...withoutNeedlessHunkHeader(lines)].join(`\n${INDENT}`);
+  return withoutNeedlessHunkHeader(lines).map((line) => INDENT + line);
 }
 
 /** Describes a put, for example `version 3`, `12 bytes (+2)` and the key's lease. */
-function putFacts({ version, value, lease }: KeyValue, previous: KeyValue | undefined): string[] {
+function putFacts(keyValue: KeyValue, previous: KeyValue | undefined): string[] {
+  const facts = [versionText(keyValue.version), sizeText(keyValue, previous)];
+  if (keyValue.lease !== 0n) facts.push(`lease ${leaseId(keyValue.lease)}`);
+  return facts;
+}
+
+export function sizeText({ value }: KeyValue, previous: KeyValue | undefined): string {
   const size = counted(value.length, 'byte');
   const growth = previous === undefined ? 0 : value.length - previous.value.length;
-  const sign = growth > 0 ? '+' : '';
-  const facts = [versionText(version), growth === 0 ? size : `${size} (${sign}${growth})`];
-  if (lease !== 0n) facts.push(`lease ${leaseId(lease)}`);
-  return facts;
+  return growth === 0 ? size : `${size} (${growth > 0 ? '+' : ''}${growth})`;
 }
 
 function versionText(version: number): string {
@@ -108,7 +118,7 @@ export function changeRecord(
     ...recordFields(keyValue, format, { ...decoding, earlier: previous?.value }),
     ...(before ?? []).map(([name, value]) => [`prev_${name}`, value] as const),
     ...(origin === undefined ? [] : originMembers(origin)),
-    ...causeMembers(change),
+    ...causeMembers(causeOf(change)),
     ...(change.gap ? [['gap', { ...change.gap }] as const] : []),
     ...more,
   ]);
@@ -117,40 +127,11 @@ export function changeRecord(
 
 const isKey = (name: string): boolean => name === 'key' || name === 'key_encoding';
 
-/**
- * If the key was deleted as part of a range, as by `del /app/ --prefix`, returns that range. Only a
- * change that was read from a write-ahead log tells this.
- */
-function deletedRangeOf({ isDelete, keyValue, origin }: OriginalChange): RangeBounds | undefined {
-  const key = keyText(keyValue.key);
-  return isDelete ? origin?.deletedRanges?.find((range) => isWithin(key, range)) : undefined;
-}
-
 /** Says why a key was deleted, if its request did not name it: with its lease, or with a range. */
 function causeText(change: OriginalChange): string {
-  const { endedLease, user } = change.origin ?? {};
-  if (endedLease !== undefined)
-    return ` when its lease ${leaseId(endedLease)} ${user ? 'was revoked' : 'expired or was revoked'}`;
-  const range = deletedRangeOf(change);
-  if (range === undefined) return '';
-  const start = shownKey(keyBytes(range.start));
-  if (range.end === undefined)
-    return range.start > '\0' ? ` with all keys from ${start} on` : ' with all keys';
-  const isPrefix = boundsOf(prefixRange(keyBytes(range.start))).end === range.end;
-  return isPrefix
-    ? ` with the prefix ${start}`
-    : ` with the range from ${start} to ${shownKey(keyBytes(range.end))}`;
-}
-
-/** Returns the same facts as {@link causeText}, as fields of a record. */
-function causeMembers(change: OriginalChange): Members {
-  const lease = change.origin?.endedLease;
-  if (lease !== undefined)
-    return [
-      ['deleted_with', 'lease'],
-      ['ended_lease', leaseId(lease)],
-    ];
-  return deletedRangeOf(change) === undefined ? [] : [['deleted_with', 'range']];
+  const cause = causeOf(change);
+  if (cause === undefined || cause.kind === 'request') return '';
+  return `${cause.kind === 'lease' ? ' when its' : ''} ${causeWords(cause)}`;
 }
 
 /** Says who made a change, and when. The caller's `when` is preferred to the time in the log. */

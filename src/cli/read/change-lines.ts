@@ -2,16 +2,19 @@
  * Prints the summary of a change (`tools/read/describe-change.ts`) for `history`: as one line of
  * text with its time, revision, key and fields, or as additional properties of a JSON record.
  */
+
 import { plainObject } from '../../base/plain-value.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
-import type { ChangeSummary } from '../../tools/read/describe-change.js';
+import { type ChangeSummary, LEASE_FIELD } from '../../tools/read/describe-change.js';
 import { timeText } from '../../tools/sources/time/moment.js';
 import { isExact, type TimeBounds } from '../../tools/sources/time/timeline.js';
+import { factWords } from '../output/fact-words.js';
 import type { Members } from '../output/record-fields.js';
+import { textWidth } from '../output/text-width.js';
 
 /** A line names at most this many fields, and shows this many characters of a value. */
-const SHOWN_FIELDS = 3;
-const SHOWN_CHARACTERS = 48;
+export const SHOWN_FIELDS = 3;
+export const SHOWN_CHARACTERS = 48;
 /** If two long values begin alike, they are shown from this many characters before they differ. */
 const SHARED_CHARACTERS = 16;
 /**
@@ -19,6 +22,8 @@ const SHARED_CHARACTERS = 16;
  */
 const DAY_LENGTH = 11;
 const CLOCK_END = 19;
+/** A line that continues a change is indented by at least this many columns. */
+const CONTINUATION = 4;
 
 /**
  * Formats the times of a list of changes. Each change shows only its time of day, and the date is
@@ -54,7 +59,8 @@ function boundsOnClock(
 export class ChangeLines {
   readonly #clock = new DayClock();
 
-  line(change: ChangeSummary): string {
+  /** @param screen set for a terminal, which also gets values, leases and causes */
+  line(change: ChangeSummary, screen?: { readonly columns: number | undefined }): string {
     const { time, revision, action, key, user, manager, gap } = change;
     const { heading, when } = this.#clock.read(time);
     const parts = [
@@ -63,10 +69,38 @@ export class ChangeLines {
       `${action} ${shownKey(key)}`,
       user && `by user ${shownText(user)}`,
       manager && `by field manager ${shownText(manager)}`,
-      fieldsText(change),
+      ...(screen ? detailWords(change) : [fieldsText(change)]),
     ];
-    return `${heading}${parts.filter(Boolean).join('  ')}\n`;
+    return `${heading}${filledLines(parts, screen?.columns)}\n`;
   }
+}
+
+/** Returns the changed fields or the value, and then the lease or the cause. */
+export function detailWords({ action, fields, moreFields, facts }: ChangeSummary): string[] {
+  const others = fields.filter(({ path }) => path !== LEASE_FIELD || facts.lease === undefined);
+  return [fieldsText({ fields: others, moreFields }), ...factWords(facts, action === 'deleted')];
+}
+
+/** Joins the parts of a change. One that does not fit begins a new line, so that none is cut off. */
+export function filledLines(
+  parts: readonly (string | false | undefined)[],
+  columns = Number.POSITIVE_INFINITY,
+  indent = CONTINUATION,
+): string {
+  let [text, used] = ['', 0];
+  for (const part of parts) {
+    if (!part) continue;
+    const [gap, width] = [text === '' ? '' : '  ', textWidth(part)];
+    if (text === '' || used + gap.length + width <= columns) {
+      text += gap + part;
+      used += gap.length + width;
+    } else {
+      const margin = indent + width <= columns ? indent : CONTINUATION;
+      text += `\n${' '.repeat(margin)}${part}`;
+      used = margin + width;
+    }
+  }
+  return text;
 }
 
 /**

@@ -3,12 +3,15 @@ import { recordedRelease } from '../../tools/decoding/content-match.js';
 import { routineOfKey } from '../../tools/decoding/routine-changes.js';
 import { type ChangeSummary, describeChange } from '../../tools/read/describe-change.js';
 import type { HistoryBatch } from '../../tools/read/history-question.js';
+import type { OriginalChange } from '../../tools/sources/change-origins.js';
 import { boundsText } from '../../tools/sources/time/choose-revision.js';
 import { isExact } from '../../tools/sources/time/timeline.js';
 import { changeRecord, changeText } from '../output/change-text.js';
 import type { RecordFormat } from '../output/key-records.js';
 import type { ShownOptions } from '../output/shown-value.js';
+import type { LineStyle } from './action-lines.js';
 import { ChangeLines, summaryMembers } from './change-lines.js';
+import { ChangeTable } from './change-table.js';
 
 /** The most Helm releases for which the command that takes back their uninstall is printed. */
 const MAX_RELEASES = 10;
@@ -18,9 +21,11 @@ interface TimedViewOptions {
   readonly format: RecordFormat | undefined;
   /**
    * `lines`: one line for each change, with its changed fields. `values`: each change with its
-   * value.
+   * value. `sizes`: one line for each change, without anything of its value.
    */
-  readonly layout: 'lines' | 'values';
+  readonly layout: 'lines' | 'values' | 'sizes';
+  /** Set if the text goes to a terminal. The changes of one key are then a table. */
+  readonly style: LineStyle | undefined;
   readonly showsKey: boolean;
   /** Whether routine changes are only counted. */
   readonly folds: boolean;
@@ -42,6 +47,7 @@ type Entry = () => string;
 export class TimedView {
   readonly #options: TimedViewOptions;
   readonly #lines = new ChangeLines();
+  readonly #table: ChangeTable | undefined;
   readonly #folded = new Map<string, number>();
   readonly #estimatedBy = new Set<string>();
   readonly #uninstalls = new Set<string>();
@@ -49,12 +55,15 @@ export class TimedView {
   #hasShownNet = false;
 
   constructor(options: TimedViewOptions) {
+    const { style, decoding, layout, showsKey } = options;
     this.#options = options;
+    if (style && !showsKey && layout !== 'sizes')
+      this.#table = new ChangeTable({ style, decoding, showsDiffs: layout === 'values' });
   }
 
   /** Returns the entries of those changes that are not folded. */
   entries({ changes, timeline }: HistoryBatch): Entry[] {
-    const { decoding, format, layout, showsKey } = this.#options;
+    const { decoding, format } = this.#options;
     return changes.flatMap((change): Entry[] => {
       // Most changes are heartbeats. Their keys alone identify them, so their values need not be
       // decoded.
@@ -69,10 +78,17 @@ export class TimedView {
       for (const name of isExact(time) || time.isDoubtful ? [] : (timeline?.evidence ?? []))
         this.#estimatedBy.add(name);
       this.#noteUninstall(summary);
-      if (layout === 'lines') return [() => this.#lines.line(summary)];
-      const when = boundsText(time);
-      return [() => `${changeText(change, { ...decoding, showsKey, showsValues: true, when })}\n`];
+      return [this.#table?.add(change, summary) ?? (() => this.#textOf(change, summary))];
     });
+  }
+
+  #textOf(change: OriginalChange, summary: ChangeSummary): string {
+    const { decoding, layout, showsKey, style } = this.#options;
+    if (layout === 'lines') return this.#lines.line(summary, style);
+    const { time } = summary;
+    const when =
+      style && (time.notBefore ?? time.notAfter) === undefined ? undefined : boundsText(time);
+    return `${changeText(change, { ...decoding, showsKey, showsValues: layout === 'values', when })}\n`;
   }
 
   /** Returns the lines after the last change. */

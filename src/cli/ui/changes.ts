@@ -7,6 +7,7 @@ import { HistoryReader } from '../../tools/read/history.js';
 import { knownKey } from '../../tools/sources/gaps.js';
 import { type KeyChange, keyHistory } from '../../tools/sources/key-history.js';
 import { keyAt, prefixRange } from '../../tools/sources/source.js';
+import { factWords } from '../output/fact-words.js';
 import type { IndexedChange } from './indexed-change.js';
 import type { Change, ChangeDetail, ChangeList, KeyHistory } from './page/api.js';
 import type { Query } from './page/query.js';
@@ -197,6 +198,7 @@ export class Changes {
       routine,
       fields,
       moreFields,
+      facts: factWords(summary.facts, change.isDelete),
     });
     return { ...shown, gap: change.gap, stored: change.time };
   }

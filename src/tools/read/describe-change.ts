@@ -3,6 +3,7 @@
  * routine, such as a heartbeat. `history`, the plans of `revert` and the web page of `ui` all show
  * this summary.
  */
+
 import { plainText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodedValue, type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
@@ -17,6 +18,7 @@ import {
 import type { OriginalChange } from '../sources/change-origins.js';
 import type { RevisionSpan } from '../sources/source.js';
 import { narrowed, type TimeBounds, type Timeline } from '../sources/time/timeline.js';
+import { type ChangeFacts, changeFacts } from './change-facts.js';
 import { changedFields, type FieldDifference, fieldText, structureOf } from './changed-fields.js';
 
 /** Maximum number of fields that are listed for one change. */
@@ -37,6 +39,9 @@ const OFTEN = { millis: 120_000, versions: 100 };
  * that a program keeps writing it.
  */
 const MIN_BEATING_VERSIONS = 3;
+
+/** The path under which a change of a key's lease is listed among its fields. */
+export const LEASE_FIELD = '(lease)';
 
 interface ChangedField {
   /** Empty for the whole value. */
@@ -68,6 +73,7 @@ export interface ChangeSummary {
   readonly fields: readonly ChangedField[];
   /** The number of changed fields that are not listed. */
   readonly moreFields: number;
+  readonly facts: ChangeFacts;
   /**
    * Set for heartbeats and bookkeeping: the name under which they are counted, such as
    * `compactions`.
@@ -127,6 +133,7 @@ export function describeChange(
       after: fieldText(field.after),
     })),
     moreFields: Math.max(0, differences.length - MAX_FIELDS),
+    facts: changeFacts(change, (before ?? after) !== undefined),
     routine,
   };
 }
@@ -197,7 +204,7 @@ function valueDifferences(before: KeyValue, after: KeyValue): FieldDifference[] 
   const [old, current] = [before, after].map(({ lease }) =>
     lease === 0n ? undefined : BigInt.asUintN(64, lease).toString(16),
   );
-  const leases = old === current ? [] : [{ path: '(lease)', before: old, after: current }];
+  const leases = old === current ? [] : [{ path: LEASE_FIELD, before: old, after: current }];
   if (before.value.equals(after.value)) return leases;
   const texts = [plainText(before.value), plainText(after.value)];
   const [left, right] = texts.map((text) => (text === undefined ? text : structureOf(text)));

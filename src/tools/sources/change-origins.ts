@@ -7,13 +7,7 @@ export interface OriginalChange extends KeyChange {
   readonly origin?: RequestOrigin | undefined;
 }
 
-/**
- * Adds to each change the request that made it, if the source has a write-ahead log. `history`
- * prints an extra line with the request's user and time.
- *
- * For a single key, every known request is added. For a range of keys that would be too many lines,
- * so a request is added only if it names a user, or if it is the expiry or revocation of a lease.
- */
+/** Adds to each change the request that made it, if the source has a write-ahead log. */
 export async function* withOrigins(
   batches: AsyncIterable<readonly KeyChange[]>,
   source: KeySource,
@@ -24,10 +18,7 @@ export async function* withOrigins(
     if (changes.length > 0) origins ??= await originsOf(source, range);
     yield changes.map((change) => {
       const origin = change.gap ? undefined : origins?.get(change.keyValue.modRevision);
-      const isShown =
-        origin !== undefined &&
-        (origin.user !== '' || origin.endedLease !== undefined || range.rangeEnd.length === 0);
-      return isShown ? { ...change, origin } : change;
+      return origin === undefined ? change : { ...change, origin };
     });
   }
 }

@@ -1,7 +1,12 @@
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { boundsOf, isOneKey, overlap, type RangeBounds } from '../../base/range-bounds.js';
 import { requestTimeOf } from '../../member/proposals/pending-requests.js';
-import { loggedRequestOf, operationOf } from '../../member/replay/outcomes/logged-request.js';
+import {
+  type LoggedRequest,
+  loggedRequestOf,
+  operationOf,
+} from '../../member/replay/outcomes/logged-request.js';
+import type { Outcome } from '../../member/replay/outcomes/outcome.js';
 import { forEachWrite, keysOf } from '../../member/replay/outcomes/writes.js';
 import { decodeInternalRaftRequest } from '../../protocol/proto/hot/internal-request.js';
 import type { MemberLog } from '../replay/outcomes/member-log.js';
@@ -32,17 +37,21 @@ export async function loggedOrigins(
   const outcomes = await log.outcomes();
   const wanted = boundsOf(range);
   const origins = new LatestEntries<number, RequestOrigin>();
+  const leases = new LatestEntries<bigint, number>();
   await log.reader.entries((entry) => {
-    const { revision } = outcomes.of(entry);
+    const [logged, outcome] = [loggedRequestOf(entry), outcomes.of(entry)];
+    if (entry.isVerified) noteGrant(leases, logged, outcome);
+    const { revision } = outcome;
     if (revision === undefined) return;
-    const logged = loggedRequestOf(entry);
     const endedLease = logged.kind === 'leaseRevoke' ? logged.request.ID : undefined;
     const deletedRanges: RangeBounds[] = [];
+    let lease = 0n;
     let isWanted = endedLease !== undefined;
     forEachWrite(operationOf(logged), (write) => {
       const keys = keysOf(write);
       if (!overlap(keys, wanted)) return;
       isWanted = true;
+      if (write.kind === 'put') lease ||= write.lease ?? 0n;
       if (!isOneKey(keys)) deletedRanges.push(keys);
     });
     if (!isWanted) return;
@@ -50,10 +59,12 @@ export async function loggedOrigins(
     // The leader revokes an expired lease in the name of root. A revocation by root therefore does
     // not show that a person did it, and no user is reported.
     const mayBeExpiry = endedLease !== undefined && header?.username === 'root';
+    const seconds = leases.map.get(lease);
     origins.add(revision, {
       index: entry.index,
       user: mayBeExpiry ? '' : (header?.username ?? ''),
       notBefore: timeOf(id),
+      ...(seconds === undefined ? {} : { grant: { id: lease, seconds } }),
       ...(endedLease === undefined ? {} : { endedLease }),
       ...(deletedRanges.length === 0 ? {} : { deletedRanges }),
     });
@@ -66,11 +77,18 @@ export async function loggedLeases(log: MemberLog): Promise<Map<bigint, number>>
   const outcomes = await log.outcomes();
   const leases = new LatestEntries<bigint, number>();
   await log.reader.entries((entry) => {
-    const logged = entry.isVerified ? loggedRequestOf(entry) : undefined;
-    if (logged?.kind !== 'leaseGrant' || outcomes.of(entry).kind === 'refused') return;
-    leases.add(logged.request.ID, logged.request.TTL);
+    if (entry.isVerified) noteGrant(leases, loggedRequestOf(entry), outcomes.of(entry));
   });
   return leases.map;
+}
+
+function noteGrant(
+  leases: LatestEntries<bigint, number>,
+  logged: LoggedRequest,
+  { kind }: Outcome,
+): void {
+  if (logged.kind === 'leaseGrant' && kind !== 'refused')
+    leases.add(logged.request.ID, logged.request.TTL);
 }
 
 /** A map that drops its oldest entries, many at a time, and keeps at least {@link MAX_KEPT}. */

@@ -187,6 +187,8 @@ export interface RequestOrigin {
   readonly user: string;
   /** The lease whose expiry or revocation deleted the keys. */
   readonly endedLease?: bigint;
+  /** The lease that the request gives to a key, if the log has its grant. */
+  readonly grant?: { readonly id: bigint; readonly seconds: number };
   /** The ranges of several keys that the request deletes. */
   readonly deletedRanges?: readonly RangeBounds[];
   /**

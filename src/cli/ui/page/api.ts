@@ -136,6 +136,8 @@ export interface Change {
   }[];
   /** The number of further changed fields, which are not in `fields`. */
   readonly moreFields: number;
+  /** The value that was written or deleted, and the lease or the cause, escaped for display. */
+  readonly facts: readonly string[];
 }
 
 export interface ChangeList {

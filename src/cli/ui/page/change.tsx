@@ -62,6 +62,11 @@ export function ChangeSummary({ change, showsKey, showsFields }: SummaryProps) {
           <Who change={change} />
         </span>
         {showsFields && <Fields change={change} />}
+        {change.facts.map((fact) => (
+          <span class="field" key={fact}>
+            {fact}
+          </span>
+        ))}
       </span>
     </span>
   );
