@@ -1,4 +1,5 @@
 import { argumentText } from '../../base/argument-bytes.js';
+import { keyText } from '../../base/bytes.js';
 import { counted } from '../../base/counted.js';
 import { type PlainValue, plainObject } from '../../base/plain-value.js';
 import { shownText } from '../../base/shown-key.js';
@@ -6,6 +7,7 @@ import type { Selection } from '../../tools/decoding/object-selector.js';
 import type { ReadResult } from '../../tools/read/read.js';
 import { restoreText } from '../../tools/read/restore-text.js';
 import type { Restore } from '../../tools/sources/lineage.js';
+import { isExact } from '../../tools/sources/time/timeline.js';
 import {
   type ActionChange,
   firstRevisionOf,
@@ -14,6 +16,8 @@ import {
   titleOf,
 } from '../../tools/write/actions/action.js';
 import type { ActionsSummary, ListedAction } from '../../tools/write/actions/actions-question.js';
+import { OBSTACLES } from '../../tools/write/actions/taken-back.js';
+import { joinedRuns } from '../../tools/write/touched-keys.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { keyFields, type RecordFormat, recordText } from '../output/key-records.js';
 import { writeOutput } from '../output/output.js';
@@ -26,6 +30,12 @@ import type { HistoryPrinter } from './history-printer.js';
 const LISTED_CHANGES = 8;
 /** A longer list of revisions is not shown in the title. The undo command below it has them all. */
 const MAX_REVISION_CHARACTERS = 24;
+
+/**
+ * Without times, a loop of a script is one action for each revision. If at least `least` similar
+ * ones follow each other, a terminal shows only the `first` and the `last` ones.
+ */
+const FOLD = { least: 10, first: 1, last: 2 };
 
 interface ActionPrinterOptions {
   readonly terminal: Terminal;
@@ -48,6 +58,9 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
   readonly #style: LineStyle;
   readonly #clock = new DayClock();
   #count = 0;
+  /** Similar actions that are not yet printed, and what they have in common. */
+  readonly #similar: ListedAction[] = [];
+  #likeness: string | undefined;
   readonly #shownRestores = new Set<Restore>();
 
   constructor(options: ActionPrinterOptions) {
@@ -59,10 +72,15 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
     this.#style = lineStyle(terminal, terminal.outIsTerminal, namespaces);
   }
 
-  part(listed: ListedAction): Promise<void> {
+  async part(listed: ListedAction): Promise<void> {
     const { terminal, format } = this.#options;
     this.#count++;
-    return writeOutput(terminal, [format ? this.#record(listed, format) : this.#text(listed)]);
+    if (format) return writeOutput(terminal, [this.#record(listed, format)]);
+    const likeness = terminal.outIsTerminal ? likenessOf(listed) : undefined;
+    if (likeness !== this.#likeness) await this.#printSimilar();
+    this.#likeness = likeness;
+    if (likeness === undefined) await writeOutput(terminal, [this.#text(listed)]);
+    else this.#similar.push(listed);
   }
 
   async end(result: ReadResult<ActionsSummary>): Promise<void> {
@@ -71,6 +89,7 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
     const routine = [...folded.values()].reduce((sum, count) => sum + count, 0);
     const actions = counted(this.#count, 'action');
     const others = `, and ${counted(routine, 'routine change')} such as heartbeats (--all shows them)`;
+    await this.#printSimilar();
     if (droppedCount > 0)
       terminal.error(
         `Warning: ${droppedCount} earlier actions are not listed; --until shows them\n`,
@@ -86,8 +105,22 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
     );
   }
 
+  #printSimilar(): Promise<void> {
+    const all = this.#similar.splice(0);
+    const hidden =
+      all.length < FOLD.least ? [] : all.splice(FOLD.first, all.length - FOLD.first - FOLD.last);
+    const texts = all.map((listed) => this.#text(listed));
+    if (hidden.length > 0) {
+      const list = runsText(joinedRuns(hidden.flatMap(({ action }) => action.runs)));
+      const where = list.length > MAX_REVISION_CHARACTERS ? '' : ` in revisions ${list}`;
+      const line = `... ${hidden.length} similar actions${where}; --fields lists their changes`;
+      texts.splice(FOLD.first, 0, `${this.#style.colours.dim(line)}\n`);
+    }
+    return writeOutput(this.#options.terminal, texts);
+  }
+
   #text(listed: ListedAction): string {
-    const { action, isTakenBack } = listed;
+    const { action, isTakenBack, obstacle } = listed;
     const { bold, dim, green } = this.#style.colours;
     const { heading, when } = this.#clock.read(action.time);
     const list = runsText(action.runs);
@@ -103,13 +136,14 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
       dim(revisions),
       isTakenBack && green(isCreation ? 'taken back or deleted' : 'taken back'),
     ];
-    const command = isTakenBack ? undefined : this.#commandOf(listed);
+    const command = isTakenBack || obstacle ? undefined : this.#commandOf(listed);
     return [
       ...this.#restoreLines(listed.restores, firstRevisionOf(action)),
       heading,
       `${title.filter(Boolean).join('  ')}\n`,
       changeLines(shownChanges(action), LISTED_CHANGES, this.#style),
       command === undefined ? '' : `  ${dim('undo:')} ${command}\n`,
+      obstacle && this.#options.connection ? `  ${dim(`no undo: ${OBSTACLES[obstacle]}`)}\n` : '',
     ].join('');
   }
 
@@ -121,14 +155,17 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
   }
 
   #record(listed: ListedAction, format: RecordFormat): string {
-    const { action, isTakenBack } = listed;
+    const { action, isTakenBack, obstacle } = listed;
+    // A script that reverts the newest action first removes the later changes on its way.
+    const hasCommand = obstacle === undefined || obstacle === 'changed-again';
     const members = [
       ['action', titleOf(action)],
       ['user', action.user],
       ...summaryMembers({ time: action.time, fields: [], moreFields: 0 }),
       ['revisions', runsText(action.runs)],
       ['taken_back', isTakenBack],
-      ['command', this.#commandOf(listed)],
+      ['obstacle', obstacle],
+      ['command', hasCommand ? this.#commandOf(listed) : undefined],
       ['changes', [...action.changes.values()].map((change) => changeRecord(change, format))],
     ] as const;
     return recordText(definedMembers(members), format);
@@ -144,6 +181,23 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
     const key = only ? ['--exact', '--', argumentText(only.key)] : [];
     return takeBackCommand(action.runs, [...connection, ...timelineFlags, ...key]);
   }
+}
+
+/**
+ * Returns what an action shares with similar ones. Undefined if it is never folded: if it has
+ * several changes, or if times show it to be an action of its own.
+ */
+function likenessOf({ action, restores }: ListedAction): string | undefined {
+  const [change, other] = action.changes.values();
+  if (change === undefined || other !== undefined || action.gap || isExact(action.time))
+    return undefined;
+  const key = keyText(change.key);
+  const directory = key.slice(0, key.lastIndexOf('/') + 1);
+  const paths = change.fields.map(({ path }) => path);
+  // Values without fields show no likeness, so a setting could vanish among another key's writes.
+  const place = change.effect === 'changed' && paths.every((path) => path === '') ? key : directory;
+  const restoreCount = restores.filter(({ revision }) => revision < change.first).length;
+  return JSON.stringify([action.writer, action.user, change.effect, place, paths, restoreCount]);
 }
 
 function changeRecord(change: ActionChange, format: RecordFormat): PlainValue {

@@ -7,14 +7,14 @@ import {
   shownChanges,
   titleOf,
 } from '../../tools/write/actions/action.js';
-import { isTakenBack } from '../../tools/write/actions/taken-back.js';
+import { standingOf } from '../../tools/write/actions/taken-back.js';
 import { wholeActions } from '../../tools/write/actions/whole-actions.js';
 import { briefFields, nameText } from '../read/action-lines.js';
 import type { Changes } from './changes.js';
 import type { ActionList, ShownAction } from './page/api.js';
 import type { Query } from './page/query.js';
 import type { ShownSource } from './shown-source.js';
-import type { TakeBackCommands } from './take-back.js';
+import { noTakeBack, type TakeBackCommands } from './take-back.js';
 
 /** The page shows this many actions, and this many changes of each. */
 const SHOWN = { actions: 10, changes: 8 };
@@ -52,6 +52,10 @@ export async function listActions(
   for (const action of found?.actions.slice(-SHOWN.actions).reverse() ?? []) {
     signal.throwIfAborted();
     const shown = shownChanges(action);
+    const { isTakenBack = false, obstacle } = await standingOf(action.changes.values(), {
+      source: keys,
+      decoding,
+    });
     actions.push({
       title: titleOf(action),
       user: action.user,
@@ -65,8 +69,8 @@ export async function listActions(
         fields: briefFields(change, change.object),
       })),
       moreChanges: Math.max(0, shown.length - SHOWN.changes),
-      isTakenBack: (await isTakenBack(action, { source: keys, decoding })) === true,
-      takeBack: takeBack.ofAction(action.runs),
+      isTakenBack,
+      takeBack: obstacle ? noTakeBack(obstacle) : takeBack.ofAction(action.runs),
     });
   }
   return { actions, hasMore: (found?.actions.length ?? 0) > SHOWN.actions };

@@ -2,6 +2,7 @@ import { argumentText } from '../../base/argument-bytes.js';
 import { type KeyText, keyBytes } from '../../base/bytes.js';
 import { shellWord } from '../../base/shell-word.js';
 import { runsText } from '../../tools/write/actions/action.js';
+import { OBSTACLES, type Obstacle } from '../../tools/write/actions/taken-back.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import { revertWords } from '../../tools/write/undo.js';
 import type { Change, Span, TakeBack } from './page/api.js';
@@ -15,6 +16,11 @@ const UNTYPABLE: TakeBack = {
   command: undefined,
   text: 'No command line can name this key, because it has a zero byte.',
 };
+
+/** Stands in for a command that `revert` would refuse. */
+export function noTakeBack(obstacle: Obstacle): TakeBack {
+  return { command: undefined, text: `No undo: ${OBSTACLES[obstacle]}.` };
+}
 
 /** The commands that take changes back. */
 export interface TakeBackCommands {

@@ -1,12 +1,14 @@
 import { shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
+import { isJoined } from '../../tools/sources/abilities.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import { readTimeline } from '../../tools/sources/time/read-timeline.js';
 import { titleOf } from '../../tools/write/actions/action.js';
 import type { Coverage } from '../../tools/write/actions/coverage.js';
 import { findLeftOut, type LeftOut } from '../../tools/write/actions/left-out.js';
+import { OBSTACLES } from '../../tools/write/actions/taken-back.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import { agrees } from '../frame/terminal/prompt.js';
 import { changeLines, lineStyle, takeBackCommand } from '../read/action-lines.js';
@@ -49,11 +51,12 @@ export async function tellLeftOut(
   const found = await search(write, target);
   if (found === undefined) return undefined;
   const style = lineStyle(terminal, terminal.errorIsTerminal);
-  for (const { action, leftOut, runs } of found.partial.slice(-LISTED.actions)) {
+  for (const { action, leftOut, runs, obstacle } of found.partial.slice(-LISTED.actions)) {
+    const command = takeBackCommand(runs, [...sourceFlags, ...connection]);
     terminal.error(
       `Warning: "${shownText(titleOf(action))}" seems to have done more, which is not selected:\n` +
         changeLines(leftOut, LISTED.changes, style) +
-        `to include it: ${takeBackCommand(runs, [...sourceFlags, ...connection])}\n`,
+        (obstacle ? `no undo: ${OBSTACLES[obstacle]}\n` : `to include it: ${command}\n`),
     );
   }
   const more = found.partial.length - LISTED.actions;
@@ -96,7 +99,10 @@ async function search(write: SelectedChanges, target: WriteTarget): Promise<Left
     const live = new ClusterSource({ client, callOptions, name: cluster.name });
     const { compacted } = await live.revisions();
     const isLive = source === cluster && coverage.revisions.some((one) => one > compacted);
-    const timeline = isLive ? await readTimeline(live, { decoding }) : undefined;
+    let timeline = isLive ? await readTimeline(live, { decoding }) : undefined;
+    // A real etcd has no times, but its backups may. They are slower to read, so they come second.
+    if (timeline?.evidence.length === 0 && isJoined(cluster))
+      timeline = await readTimeline(cluster, { decoding, listed: {} });
     return await findLeftOut(coverage, { source, cluster, until: revision, decoding, timeline });
   } catch (error) {
     // A user who may read only some keys could not take back changes of the others, so no warning

@@ -222,7 +222,7 @@ it('names a key in JSON by its true bytes', async () => {
   ]);
 });
 
-it('groups plain keys with estimated times only if they look like a loop', async () => {
+it('keeps plain keys with estimated times apart, even if they look like a loop', async () => {
   const changes = ['/app/a', '/app/b', '/app/db/c'].map((key, index) => ({
     isDelete: false,
     keyValue: KeyValue.create({ key: Buffer.from(key), modRevision: index + 2, version: 1 }),
@@ -235,7 +235,8 @@ it('groups plain keys with estimated times only if they look like a loop', async
   });
   await grouper.see(changes);
   expect(grouper.actions).toMatchObject([
-    { runs: [{ first: 2, last: 3 }], time: { notBefore: 10_000, notAfter: 15_000 } },
+    { runs: [{ first: 2, last: 2 }], time: { notBefore: 10_000, notAfter: 13_000 } },
+    { runs: [{ first: 3, last: 3 }] },
     { runs: [{ first: 4, last: 4 }] },
   ]);
 });

@@ -12,6 +12,7 @@ export interface ActionRecord {
   readonly revisions: string;
   readonly taken_back?: boolean;
   readonly command: string;
+  readonly obstacle?: string;
   readonly changes: readonly { key: string; object?: string; effect: string; revision: number }[];
 }
 

@@ -53,7 +53,7 @@ describe.each([
     const create = async (...names: string[]): Promise<void> => {
       for (const name of names) await site.member.put(`/jobs/${name}`, 'x');
     };
-    // These writes have no stored times, so no pause separates them.
+    // These writes have no stored times, so each is an action.
     await create('a', 'b');
     await site.backUp();
     await create('dropped-1', 'dropped-2', 'dropped-3');
@@ -63,16 +63,17 @@ describe.each([
     await site.backUp();
     const actions = await site.actions();
     expect(actions.map(({ changes }) => changes.map(({ key }) => key))).toEqual([
-      ['/jobs/a', '/jobs/b'],
+      ['/jobs/a'],
+      ['/jobs/b'],
       ['/jobs/c', '/jobs/d'],
     ]);
     if (!isEncrypted) {
       const ask = await openPage([site.store], site.member.client);
-      expect((await ask('actions', { from: '1' })).actions).toHaveLength(2);
+      expect((await ask('actions', { from: '1' })).actions).toHaveLength(4);
     }
-    const { stdout, stderr } = await site.succeed(`${actions[0]?.command} --yes`);
+    const { stdout, stderr } = await site.succeed(`${actions[1]?.command} --yes`);
     expect(stdout + stderr).not.toContain('/jobs/c');
-    expect(await site.keys()).toEqual({ '/jobs/c': 'x', '/jobs/d': 'x' });
+    expect(await site.keys()).toEqual({ '/jobs/a': 'x', '/jobs/c': 'x', '/jobs/d': 'x' });
   });
 
   it('commands read through the branch point, which a drill records', async () => {
@@ -375,4 +376,22 @@ it("undelete opens older backups with the context's key", async () => {
   await site.backUp();
   await site.succeed(`undelete --namespace=shop --from=${site.store} --context=prod --settle=0`);
   expect(await site.keys()).toHaveProperty(['/registry/namespaces/shop']);
+});
+
+it('the changes that a restored cluster still has keep their times from the backups', async () => {
+  const site = await Site.start();
+  await site.member.put('/limit', '200');
+  await site.follow(async () => {
+    await Promise.all(['/jobs/a', '/jobs/b'].map((key) => site.member.put(key, 'x')));
+    await site.member.put('/dropped/a', 'x');
+  });
+  expect((await site.restore('--rev=4')).exitCode).toBe(0);
+  await site.backUp();
+  expect((await site.actions()).at(-1)).toMatchObject({
+    revisions: '3..4',
+    time_not_before: expect.any(String),
+  });
+  const { stderr } = await site.succeed('revert --rev=3 --context=prod --dry-run');
+  await site.succeed(`${/^to include it: (.*)/m.exec(stderr)?.[1]} --yes`);
+  expect(await site.keys()).toEqual({ '/limit': '200' });
 });

@@ -276,6 +276,8 @@ export class JoinedHistory implements JoinedSource {
       else yield evidence;
     }
     await known.openAll('backups');
+    // A restored cluster may still have changes whose times only an earlier timeline has stored.
+    if (known.live !== undefined && request.listed !== undefined) await known.reach(compacted);
     if (known.all.every(({ kind }) => kind !== 'stored changes')) await known.openAll('member');
     // `listed` names the changes that the caller will show with their times; `{}` means all. A
     // change that is read from a store carries its own time. So the places are asked only for the

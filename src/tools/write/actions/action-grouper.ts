@@ -10,14 +10,14 @@ import type { OriginalChange } from '../../sources/change-origins.js';
 import { restoresIn } from '../../sources/restores.js';
 import type { KeySource } from '../../sources/source.js';
 import { isExact, narrowed } from '../../sources/time/timeline.js';
-import { type Action, type ActionChange, lastRevisionOf, Writers } from './action.js';
+import { type Action, type ActionChange, Writers } from './action.js';
 import { type ObservedChange, observe } from './observed-change.js';
 
 /*
  * Guesses which changes belong to one action, for `history`, the page of `ui`, and the warnings of
  * `revert` and `undelete`. A change joins an earlier action in one of four ways. It is the next
  * one of the same writer in the same place (a namespace, or a top-level prefix of plain keys),
- * without a pause. Or it belongs to a Helm release whose command is still running. Or it is part of
+ * and times show no pause. Or it belongs to a Helm release whose command is still running. Or it is part of
  * the cascade of a deletion: the removal of what the deleted object owned or contained. Or it is a
  * deletion by which a sync prunes what it no longer needs. Routine changes,
  * such as heartbeats and statuses, are only counted. docs/reference/actions.md states the rules
@@ -31,11 +31,6 @@ export const PAUSE_MILLIS = 2000;
  * further apart than this, in ms, the times are too vague to show that the changes belong together.
  */
 const VAGUE_MILLIS = 15_000;
-/**
- * Where times are that vague, changes that are more than this many revisions apart belong to
- * different actions.
- */
-export const PAUSE_REVISIONS = 200;
 /** The longest pause within one Helm command, in ms. Helm may wait long for hooks and pods. */
 const HELM_MILLIS = 30 * 60_000;
 /**
@@ -79,6 +74,8 @@ interface Burst {
    */
   place: string | undefined;
   readonly isOfObjects: boolean;
+  /** The lease of its keys, or 0. The holders of different leases are different writers. */
+  readonly lease: bigint;
   /** `NAMESPACE/NAME` of the release, if the action is a Helm command. */
   readonly release: string | undefined;
   /**
@@ -291,6 +288,7 @@ export class ActionGrouper {
       action,
       place: undefined,
       isOfObjects: object !== undefined,
+      lease: observed.lease,
       release,
       pendingRecord: undefined,
       droppedReferences: new Set(),
@@ -361,8 +359,8 @@ export class ActionGrouper {
 }
 
 function writerOf(observed: ObservedChange, isRestored: boolean): string {
-  const { summary, object, phase, hasLease } = observed;
-  if (object === undefined) return hasLease ? Writers.leaseHolder : '';
+  const { summary, object, phase, lease } = observed;
+  if (object === undefined) return lease === 0n ? '' : Writers.leaseHolder;
   if (phase !== undefined) return Writers.deleter;
   if (isRestored || summary.manager === OWN_MANAGER) return Writers.restorer;
   // Helm calls itself `Helm` in its release records, and `helm` in all other objects.
@@ -385,21 +383,16 @@ function continuesBurst(
   writer: string,
   time: TimeBounds,
 ): boolean {
-  const { action, latest } = burst;
+  const { action } = burst;
   const { summary, object, record } = observed;
   const place = placeOf(observed);
   if (action.writer !== writer || action.user !== summary.user || record !== undefined)
     return false;
-  if (burst.isOfObjects !== (object !== undefined)) return false;
+  if (burst.isOfObjects !== (object !== undefined) || burst.lease !== observed.lease) return false;
   if (place !== undefined && burst.place !== undefined && place !== burst.place) return false;
   if (action.changes.has(keyText(summary.key)) || action.changes.size >= MAX_KEPT_CHANGES)
     return false;
-  if (isApart(burst, summary, time)) return false;
-  if (burst.isOfObjects || (isExact(time) && isExact(burst.end))) return true;
-  // Without exact times, little shows that two plain keys have the same writer. So the changes must
-  // look like iterations of one loop in a script: the same sort of change, in the same directory.
-  const directoryOf = ({ key }: ChangeSummary) => keyText(key).replace(/[^/]*$/, '');
-  return latest.action === summary.action && directoryOf(latest) === directoryOf(summary);
+  return followsAtOnce(burst, time);
 }
 
 /**
@@ -411,7 +404,7 @@ function isPrunedBy(burst: Burst, observed: ObservedChange, time: TimeBounds): b
   const { summary, object, phase, syncers = [] } = observed;
   const { action, release, place } = burst;
   if (object === undefined || phase !== 'begins' || release !== undefined) return false;
-  if (action.changes.has(keyText(summary.key)) || isApart(burst, summary, time)) return false;
+  if (action.changes.has(keyText(summary.key)) || !followsAtOnce(burst, time)) return false;
   if (burst.droppedReferences.has(pathOf(object.resource, object.namespace, object.name)))
     return true;
   return syncers.includes(action.writer) && [undefined, place].includes(placeOf(observed));
@@ -429,10 +422,11 @@ function continuesHelm(
 ): boolean {
   const { action, pendingRecord } = burst;
   const { summary, record, release, isFromHelm } = observed;
-  const isClose = !isApart(burst, summary, time);
   const isRunning = pendingRecord !== undefined && pauseBefore(time, burst) < HELM_MILLIS;
   if (record !== undefined) {
     if (release !== burst.release) return false;
+    // The records of one release belong together unless the times prove a pause.
+    const isClose = pauseBefore(time, burst) <= PAUSE_MILLIS;
     return record.begins === undefined
       ? isRunning || (isClose && (!action.helm || action.helm.verb === 'uninstall'))
       : isClose && hasOnlyPrunedRecords(action);
@@ -448,7 +442,10 @@ function continuesHelm(
   if ((release !== burst.release && !isHook) || !(isHelm || isAnonymous)) return false;
   // If the release record was not seen, as when only one kind is read, the command ends like any
   // other action: at a pause, or when a key changes a second time.
-  return isRunning || (!action.helm && isClose && !action.changes.has(keyText(summary.key)));
+  return (
+    isRunning ||
+    (!action.helm && followsAtOnce(burst, time) && !action.changes.has(keyText(summary.key)))
+  );
 }
 
 /**
@@ -460,11 +457,16 @@ function hasOnlyPrunedRecords({ helm, changes }: Action): boolean {
   return helm === undefined && [...changes.values()].every(({ isRecord }) => isRecord);
 }
 
-/** Whether there is a pause between the latest change of an action and a further change. */
-function isApart(burst: Burst, { revision }: ChangeSummary, time: TimeBounds): boolean {
-  if (pauseBefore(time, burst) > PAUSE_MILLIS) return true;
-  const isVague = (time.notAfter ?? Infinity) - (burst.end.notBefore ?? 0) > VAGUE_MILLIS;
-  return isVague && revision - lastRevisionOf(burst.action) > PAUSE_REVISIONS;
+/**
+ * Whether times show that a change came right after the latest one of an action. Revisions cannot:
+ * days may lie between two neighbours. Nor can a user's name, which programs and people share.
+ * Estimates do for objects, whose namespace and field manager say more than a plain key's prefix.
+ */
+function followsAtOnce(burst: Burst, time: TimeBounds): boolean {
+  const { end, isOfObjects } = burst;
+  if (pauseBefore(time, burst) > PAUSE_MILLIS) return false;
+  if (!isOfObjects) return isExact(time) && isExact(end);
+  return (time.notAfter ?? Infinity) - (end.notBefore ?? 0) <= VAGUE_MILLIS;
 }
 
 /** Returns the least time, in ms, that has passed since the latest change of an action. */
@@ -488,6 +490,7 @@ function changeOf(observed: ObservedChange, keepsFields: boolean): ActionChange 
     effect: effectOf(observed),
     first: summary.gap?.from ?? summary.revision,
     last: summary.gap?.to ?? summary.revision,
+    earlierLease: observed.earlierLease,
     isRecord: record !== undefined,
     // A text that was cut out of a value would keep the whole value in memory.
     fields: structuredClone(fields),

@@ -21,6 +21,8 @@ export interface ActionChange extends Pick<ChangeSummary, 'key' | 'fields' | 'mo
   /** The first and the last revision in which the action has changed the key. */
   readonly first: number;
   last: number;
+  /** The key's lease before the action, or 0. `ended` if a log shows that its end was the cause. */
+  readonly earlierLease: bigint | 'ended';
   /** Whether the key is a release record: a Secret in which Helm keeps one version of a release. */
   readonly isRecord: boolean;
 }

@@ -5,9 +5,9 @@ import { type HistorySummary, historyQuestion } from '../../read/history-questio
 import type { Question } from '../../read/read.js';
 import { findRestores } from '../../sources/restores.js';
 import type { Timeline } from '../../sources/time/timeline.js';
-import { type Action, type ActionChange, firstRevisionOf } from './action.js';
+import { type Action, type ActionChange, firstRevisionOf, Writers } from './action.js';
 import { ActionGrouper } from './action-grouper.js';
-import { isTakenBack } from './taken-back.js';
+import { type Standing, standingOf } from './taken-back.js';
 import { type ActionSearch, wholeActions } from './whole-actions.js';
 
 /*
@@ -16,7 +16,10 @@ import { type ActionSearch, wholeActions } from './whole-actions.js';
  * taken back since.
  */
 
-/** Only for this many actions, the latest ones, is it checked whether they have been taken back. */
+/**
+ * Only this many actions, the latest ones, are compared with the present. So are as many with
+ * leases, however old they are, because `revert` refuses most of those.
+ */
 const MAX_COMPARED_ACTIONS = 200;
 
 type ActionsOptions = Parameters<typeof historyQuestion>[0] & {
@@ -25,10 +28,8 @@ type ActionsOptions = Parameters<typeof historyQuestion>[0] & {
   readonly limit: number;
 };
 
-export interface ListedAction extends Pick<HistorySummary, 'restores' | 'timelineFlags'> {
+export interface ListedAction extends Standing, Pick<HistorySummary, 'restores' | 'timelineFlags'> {
   readonly action: Action;
-  /** Whether none of the action's changes is left. Undefined if that is not known. */
-  readonly isTakenBack: boolean | undefined;
   /** False if the values from before the action are compacted. */
   readonly canBeTakenBack: boolean;
 }
@@ -67,13 +68,17 @@ export function actionsQuestion(options: ActionsOptions): Question<ListedAction,
       const parts = grouper.actions.slice(-limit);
       const actions = (await completed(parts, { source, decoding, timeline })).slice(-limit);
       const { compacted } = await source.revisions();
-      for (const [index, action] of actions.entries()) {
-        const isRecent = actions.length - index <= MAX_COMPARED_ACTIONS;
+      const leased = actions.filter(({ writer }) => writer === Writers.leaseHolder);
+      const compared = new Set(
+        [actions, leased].flatMap((all) => all.slice(-MAX_COMPARED_ACTIONS)),
+      );
+      for (const action of actions) {
         yield {
           action,
           restores: next.value.restores,
           timelineFlags: next.value.timelineFlags,
-          isTakenBack: isRecent ? await isTakenBack(action, { source, decoding }) : undefined,
+          ...(compared.has(action) &&
+            (await standingOf(action.changes.values(), { source, decoding }))),
           canBeTakenBack: firstRevisionOf(action) > compacted,
         };
       }

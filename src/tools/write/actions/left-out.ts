@@ -4,7 +4,7 @@ import { type KeySource, keyAt } from '../../sources/source.js';
 import { joinedRuns, type RevisionRun } from '../touched-keys.js';
 import { type Action, type ActionChange, isDeletion } from './action.js';
 import type { Coverage } from './coverage.js';
-import { isUndone } from './taken-back.js';
+import { type Standing, standingOf } from './taken-back.js';
 import { type ActionSearch, wholeActions } from './whole-actions.js';
 import { MAX_READ_CHANGES } from './window-reader.js';
 
@@ -21,7 +21,7 @@ import { MAX_READ_CHANGES } from './window-reader.js';
 const MAX_COMPARED_CHANGES = 1000;
 
 /** An action of which a write takes back only a part. */
-interface PartialAction {
+interface PartialAction extends Pick<Standing, 'obstacle'> {
   readonly action: Action;
   readonly leftOut: readonly ActionChange[];
   /** The revisions that take back the chosen part together with the rest. */
@@ -65,7 +65,7 @@ export async function findLeftOut(
   const isInEffect = async (change: ActionChange): Promise<boolean> => {
     if (comparisons-- <= 0) return true;
     if (onlyDeletions) return (await keyAt(history.cluster, change.key)) === undefined;
-    return (await isUndone(change, history)) !== true;
+    return (await standingOf([change], history)).isTakenBack !== true;
   };
   const partial: PartialAction[] = [];
   const all: RevisionRun[][] = [];
@@ -80,7 +80,10 @@ export async function findLeftOut(
     // its deletions.
     const runs = changes.length === action.changes.size ? action.runs : revisionsOf(changes);
     all.push(runs);
-    if (leftOut.length > 0) partial.push({ action, leftOut, runs });
+    if (leftOut.length === 0) continue;
+    const isCompared = comparisons >= 0 && history.source === history.cluster;
+    const { obstacle } = isCompared ? await standingOf(leftOut, history) : {};
+    partial.push({ action, leftOut, runs, obstacle });
   }
   const runs = joinedRuns(all.flat());
   const hasAllChosen = revisions.every((revision) => includes(runs, revision));

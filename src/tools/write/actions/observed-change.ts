@@ -13,7 +13,7 @@ import {
   describeChange,
 } from '../../read/describe-change.js';
 import type { OriginalChange } from '../../sources/change-origins.js';
-import type { HelmRun } from './action.js';
+import type { ActionChange, HelmRun } from './action.js';
 
 /*
  * Decodes one change, and collects the clues by which `action-grouper.ts` decides to which action
@@ -35,7 +35,9 @@ const SYNCERS: ReadonlySet<string> = new Set(['kustomize-controller', 'argocd-co
 /** A change with its clues. */
 export interface ObservedChange {
   readonly summary: ChangeSummary;
-  readonly hasLease: boolean;
+  /** The lease of the key after the change, or else before it; 0 if it has none. */
+  readonly lease: bigint;
+  readonly earlierLease: ActionChange['earlierLease'];
   /** This and the following fields are set only for a Kubernetes object. */
   readonly object?: ObjectName | undefined;
   /** Whether the change begins or continues a deletion; undefined if it does neither. */
@@ -87,10 +89,14 @@ export async function observe(
   let summary = describeChange(change, options, sides);
   if (!summary.routine && (await autoscalers.haveMade(change, before, after)))
     summary = { ...summary, routine: AUTOSCALING };
-  const hasLease = change.keyValue.lease !== 0n || (change.previous?.lease ?? 0n) !== 0n;
+  // If the earlier value is unknown, nothing suggests that the lease has changed.
+  const previousLease =
+    summary.action === 'created' ? 0n : (change.previous ?? change.keyValue).lease;
+  const lease = change.keyValue.lease || previousLease;
+  const earlierLease = change.origin?.endedLease === undefined ? previousLease : 'ended';
   const last = sides.after ?? sides.before;
   const object = objectNameOf(summary.key, last);
-  if (last === undefined || object === undefined) return { summary, hasLease };
+  if (last === undefined || object === undefined) return { summary, lease, earlierLease };
   const at = (...path: string[]) => textAt(last.object, 'metadata', ...path);
   const phase = deletionPhase(before, after);
   const recorded = recordedRelease(summary.key);
@@ -101,7 +107,8 @@ export async function observe(
   const isContainer = object.kind === 'namespace' || object.kind === 'customresourcedefinition';
   return {
     summary,
-    hasLease,
+    lease,
+    earlierLease,
     object,
     phase,
     stamp: after && stampOf(before, after, summary.action === 'created', phase === 'begins'),

@@ -1,17 +1,17 @@
-import { differenceOf } from '../../../base/key-join.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
-import { isSameObjectContent } from '../../kubernetes/objects/stored-object.js';
 import { unlessUnknown } from '../../sources/gaps.js';
 import { type KeySource, keyAt } from '../../sources/source.js';
-import { withoutChanges } from '../merge-changes.js';
+import { isSameContent, withoutChanges } from '../merge-changes.js';
 import type { TouchedKey } from '../touched-keys.js';
-import type { Action, ActionChange } from './action.js';
+import type { ActionChange } from './action.js';
 
 /*
  * Finds out whether the changes of an action are still in effect, by comparing its keys with the
  * present. `history` marks an action as "taken back" if none of its changes is in effect any more.
  * And when `revert` warns of the parts of an action that it leaves out, it skips the changes that
- * are gone already.
+ * are gone already. The same comparison shows where `revert` would refuse, so that no such command
+ * is recommended.
  */
 
 /** Of a larger action, only this many changes are compared with the present. */
@@ -22,40 +22,81 @@ interface History {
   readonly decoding: DecodeOptions;
 }
 
-/** Whether nothing is left of an action. Undefined if the history does not tell. */
-export async function isTakenBack(action: Action, history: History): Promise<boolean | undefined> {
-  for (const change of [...action.changes.values()].slice(0, MAX_COMPARED_CHANGES)) {
-    const isGone = await isUndone(change, history);
-    if (isGone !== true) return isGone;
-  }
-  return action.changes.size > MAX_COMPARED_CHANGES ? undefined : true;
+/** Why `revert --merge` leaves a key as it is, with the words for people. */
+export const OBSTACLES = {
+  'lease-ended': 'the lease has ended',
+  'lease-held': 'held by a live lease',
+  'changed-again': 'changed again; revert the later changes first',
+} as const;
+
+export type Obstacle = keyof typeof OBSTACLES;
+
+type Change = Pick<ActionChange, 'key' | 'first' | 'last' | 'effect' | 'object' | 'earlierLease'>;
+type ChangeState = 'undone' | 'in-effect' | Obstacle;
+
+export interface Standing {
+  /** Whether none of the changes is left. Undefined if that is not known. */
+  readonly isTakenBack?: boolean | undefined;
+  /** Set if `revert` is known to refuse all changes that are left. */
+  readonly obstacle?: Obstacle | undefined;
 }
 
-/**
- * Whether `revert --merge` would find nothing to do for a change. Undefined if that is not known.
- */
-export async function isUndone(
-  change: ActionChange,
-  history: History,
-): Promise<boolean | undefined> {
-  const { source } = history;
-  if (change.first <= (await source.revisions()).compacted) return undefined;
+/** Compares some changes with the present. */
+export async function standingOf(changes: Iterable<Change>, history: History): Promise<Standing> {
+  let obstacle: Obstacle | undefined;
+  let count = 0;
+  for (const change of changes) {
+    const state = ++count > MAX_COMPARED_CHANGES ? undefined : await stateOf(change, history);
+    if (state === undefined && obstacle === undefined) return {};
+    if (state === undefined || state === 'in-effect') return { isTakenBack: false };
+    if (state !== 'undone') obstacle ??= state;
+  }
+  return { isTakenBack: obstacle === undefined, obstacle };
+}
+
+/** Returns what `revert --merge` would find for a change. Undefined if that is not known. */
+async function stateOf(change: Change, history: History): Promise<ChangeState | undefined> {
+  if (change.first <= (await history.source.revisions()).compacted) return undefined;
   return unlessUnknown(compare(change, history));
 }
 
-async function compare(change: ActionChange, history: History): Promise<boolean> {
-  const { key, first, last, effect, object } = change;
-  const current = await keyAt(history.source, key);
-  if (current === undefined) return effect === 'created';
-  if (effect === 'created' || current.modRevision <= last) return false;
-  // The key was changed again. If a merge without this change alters nothing, the change is gone.
+async function compare(change: Change, history: History): Promise<ChangeState> {
+  const { key, first, last, effect, object, earlierLease } = change;
+  const { source, decoding } = history;
+  const current = await keyAt(source, key);
+  if (current === undefined && effect === 'created') return 'undone';
+  const isUntouched = current ? current.modRevision <= last : effect === 'deleted';
+  if (isUntouched) return stateByLease(current, earlierLease, source);
   const isObject = object !== undefined;
+  // Kubernetes' own later changes are no conflict, and only the plan of a revert tells them apart.
+  if (isObject && (current === undefined || effect === 'created')) return 'in-effect';
+  if (current === undefined) return 'changed-again';
+  if (effect === 'created') {
+    if (current.lease !== 0n) return 'lease-held';
+    const isAsCreated = isSameContent(await keyAt(source, key, last), current, false, decoding);
+    return isAsCreated ? 'in-effect' : 'changed-again';
+  }
+  // The key was changed again. If a merge without this change alters nothing, the change is gone.
   const changeRanges: TouchedKey['changeRanges'] = [{ base: first - 1, last }];
   const touched = { changeRanges, firstByOthers: current.modRevision, isObject };
-  const { value, conflicts = [] } = (await withoutChanges(key, current, touched, history)) ?? {};
-  const wanted = value ?? (await keyAt(history.source, key, first - 1));
-  if (wanted === undefined || conflicts.length > 0) return false;
-  return isObject
-    ? isSameObjectContent(wanted, current, history.decoding)
-    : !differenceOf(wanted, current, 'lease');
+  const merged = await withoutChanges(key, current, touched, history);
+  const wanted = merged ? merged.value : await keyAt(source, key, first - 1);
+  const hasConflicts = merged !== undefined && merged.conflicts.length > 0;
+  if (!hasConflicts && isSameContent(wanted, current, isObject, decoding)) return 'undone';
+  if (isObject) return 'in-effect';
+  const state = await stateByLease(current, wanted?.lease ?? 0n, source);
+  return state === 'in-effect' && (merged === undefined || hasConflicts) ? 'changed-again' : state;
+}
+
+/** As in `apply-plan.ts`: a key is neither taken from a live lease nor given one that has ended. */
+async function stateByLease(
+  current: KeyValue | undefined,
+  wanted: Change['earlierLease'],
+  source: KeySource,
+): Promise<ChangeState> {
+  const holder = current?.lease ?? 0n;
+  if (wanted === holder) return 'in-effect';
+  if (holder !== 0n) return 'lease-held';
+  const hasEnded = wanted === 'ended' || (await source.leaseSeconds(wanted)) === undefined;
+  return hasEnded ? 'lease-ended' : 'in-effect';
 }

@@ -9,12 +9,7 @@ import {
 } from '../../sources/source.js';
 import { narrowed } from '../../sources/time/timeline.js';
 import { type Action, firstRevisionOf, lastRevisionOf } from './action.js';
-import {
-  ActionGrouper,
-  type GroupingOptions,
-  PAUSE_MILLIS,
-  PAUSE_REVISIONS,
-} from './action-grouper.js';
+import { ActionGrouper, type GroupingOptions, PAUSE_MILLIS } from './action-grouper.js';
 import { WindowReader } from './window-reader.js';
 
 /*
@@ -30,6 +25,8 @@ import { WindowReader } from './window-reader.js';
  * as `first`, is multiplied by `growth` at each widening, and stops at `last`.
  */
 const MARGIN = { first: 16, growth: 4, last: 16_384 };
+/** Without a pause, the search for more of an action ends this many revisions from it. */
+const MAX_SEARCHED_REVISIONS = 200;
 /** Maximum number of places (see {@link Place}) that are read. Older places are left out. */
 const MAX_WINDOWS = 50;
 /** Maximum number of revisions in all places together, besides their margins. */
@@ -209,7 +206,7 @@ class Reading {
     return this.grouper.isPending(action) || !this.#hasPause(last, to);
   }
 
-  /** Whether two revisions are too far apart, in time or in number, to belong to one action. */
+  /** Whether two revisions are too far apart, in time or in number, to search any further. */
   #hasPause(earlier: number, later: number): boolean {
     const timeOf = (revision: number) =>
       narrowed(
@@ -217,6 +214,6 @@ class Reading {
         this.#reader.storedTime(revision),
       );
     const pause = (timeOf(later).notBefore ?? 0) - (timeOf(earlier).notAfter ?? Infinity);
-    return pause > PAUSE_MILLIS || later - earlier > PAUSE_REVISIONS;
+    return pause > PAUSE_MILLIS || later - earlier > MAX_SEARCHED_REVISIONS;
   }
 }
