@@ -10,7 +10,6 @@ import {
   type LeaseGrantResponse,
   type LeaseKeepAliveResponse,
   type LeaseLeasesResponse,
-  type LeaseTimeToLiveResponse,
   type MemberListResponse,
   type PutResponse,
   type RangeResponse,
@@ -20,6 +19,7 @@ import {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { SnapshotSummary } from '../../tools/files/snapshots/snapshot-status.js';
+import type { LeaseTimes } from '../../tools/read/cluster-state/cluster-state.js';
 import { enumName, hexId, leaseId, lineOutput, lines } from './go-text.js';
 import type { Output } from './output.js';
 import {
@@ -86,10 +86,10 @@ export class FieldsPrinter extends Printer {
     return this.#withHeader(response, [this.#leaseField(response.ID), field('TTL', response.TTL)]);
   }
 
-  override leaseTimeToLive(response: LeaseTimeToLiveResponse): Buffer {
+  override leaseTimeToLive(response: LeaseTimes): Buffer {
     return this.#withHeader(response, [
       this.#leaseField(response.ID),
-      field('TTL', response.TTL),
+      field('TTL', response.TTL ?? 'unknown'),
       field('GrantedTTL', response.grantedTTL),
       ...response.keys.map((key) => field('Key', quoteGo(key))),
     ]);

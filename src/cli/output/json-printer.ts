@@ -11,7 +11,6 @@ import type {
   LeaseGrantResponse,
   LeaseKeepAliveResponse,
   LeaseLeasesResponse,
-  LeaseTimeToLiveResponse,
   Member,
   MemberAddResponse,
   MemberListResponse,
@@ -20,6 +19,7 @@ import type {
   TxnResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { SnapshotSummary } from '../../tools/files/snapshots/snapshot-status.js';
+import type { LeaseTimes } from '../../tools/read/cluster-state/cluster-state.js';
 import { type Json, JsonObject, jsonArray, jsonBytes, jsonList, jsonParts } from './go-json.js';
 import {
   addHeader,
@@ -116,12 +116,12 @@ export class JsonPrinter extends Printer {
     );
   }
 
-  override leaseTimeToLive(response: LeaseTimeToLiveResponse, _keys: boolean): Buffer {
+  override leaseTimeToLive(response: LeaseTimes, _keys: boolean): Buffer {
     const keys = response.keys.length === 0 ? 'null' : jsonList(response.keys, jsonBytes);
     return this.line(
       addHeader(new JsonObject(), response.header)
         .requiredNumber('id', response.ID)
-        .requiredNumber('ttl', response.TTL)
+        .raw('ttl', String(response.TTL))
         .requiredNumber('granted-ttl', response.grantedTTL)
         .raw('keys', keys),
     );

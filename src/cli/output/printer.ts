@@ -29,7 +29,6 @@ import type {
   LeaseKeepAliveResponse,
   LeaseLeasesResponse,
   LeaseRevokeResponse,
-  LeaseTimeToLiveResponse,
   MemberAddResponse,
   MemberListResponse,
   MemberPromoteResponse,
@@ -43,6 +42,7 @@ import type {
   TxnResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { SnapshotSummary } from '../../tools/files/snapshots/snapshot-status.js';
+import type { LeaseTimes } from '../../tools/read/cluster-state/cluster-state.js';
 import type { Access, Verdict } from '../etcdctl/auth/access.js';
 import type { KeyRange } from '../etcdctl/kv/key-range.js';
 import { joined, type Output } from './output.js';
@@ -181,7 +181,7 @@ export abstract class Printer {
   }
 
   /** @param _keys whether the attached keys were requested */
-  leaseTimeToLive(_response: LeaseTimeToLiveResponse, _keys: boolean): Buffer {
+  leaseTimeToLive(_response: LeaseTimes, _keys: boolean): Buffer {
     return this.unsupported();
   }
 

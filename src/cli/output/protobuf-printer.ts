@@ -1,6 +1,7 @@
 import type { WatchUpdate } from '../../client/watcher.js';
 import * as rpc from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { MessageCodec } from '../../protocol/proto/wire/message.js';
+import type { LeaseTimes } from '../../tools/read/cluster-state/cluster-state.js';
 import type { Output } from './output.js';
 import { type HasHeader, Printer } from './printer.js';
 
@@ -55,7 +56,7 @@ export class ProtobufPrinter extends Printer {
     return leaseHeader(response);
   }
 
-  override leaseTimeToLive(response: rpc.LeaseTimeToLiveResponse): Buffer {
+  override leaseTimeToLive(response: LeaseTimes): Buffer {
     return leaseHeader(response);
   }
 

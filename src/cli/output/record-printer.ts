@@ -20,12 +20,12 @@ import {
   type AlarmResponse,
   AlarmType,
   type LeaseLeasesResponse,
-  type LeaseTimeToLiveResponse,
   type Member,
   type MemberListResponse,
   type RangeResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { LeaseTimes } from '../../tools/read/cluster-state/cluster-state.js';
 import type { ByteOptions } from './encoding-flags.js';
 import { type Json, JsonObject } from './go-json.js';
 import { enumName, hexId, leaseId } from './go-text.js';
@@ -112,7 +112,7 @@ abstract class RecordPrinter extends JsonPrinter {
     return this.records([{ type: 'PROGRESS', mod_revision: revision }]);
   }
 
-  override leaseTimeToLive(response: LeaseTimeToLiveResponse, withKeys: boolean): Buffer {
+  override leaseTimeToLive(response: LeaseTimes, withKeys: boolean): Buffer {
     const { ID, TTL, grantedTTL, keys } = response;
     const times = { id: leaseId(ID), ttl: TTL, granted_ttl: grantedTTL };
     const shown = (key: Buffer): string => shownKey(key, this.#options.keyEncoding);

@@ -14,7 +14,6 @@ import {
   type LeaseGrantResponse,
   type LeaseKeepAliveResponse,
   type LeaseLeasesResponse,
-  type LeaseTimeToLiveResponse,
   type MemberAddResponse,
   type MemberListResponse,
   type PutResponse,
@@ -24,6 +23,7 @@ import {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { SnapshotSummary } from '../../tools/files/snapshots/snapshot-status.js';
+import type { LeaseTimes } from '../../tools/read/cluster-state/cluster-state.js';
 import type { Reason, Rule } from '../etcdctl/auth/access.js';
 import { rangeText } from '../etcdctl/auth/range-text.js';
 import { enumName, hexBytes, hexId, leaseId, lines, paddedHexId } from './go-text.js';
@@ -123,12 +123,13 @@ export class SimplePrinter extends Printer {
     ]);
   }
 
-  override leaseTimeToLive(response: LeaseTimeToLiveResponse, keys: boolean): Buffer {
+  override leaseTimeToLive(response: LeaseTimes, keys: boolean): Buffer {
     const id = leaseId(response.ID);
     if (response.grantedTTL === 0 && response.TTL === -1) {
       return lines([`lease ${id} already expired`]);
     }
-    const times = `granted with TTL(${response.grantedTTL}s), remaining(${response.TTL}s)`;
+    const remaining = response.TTL === null ? 'unknown' : `${response.TTL}s`;
+    const times = `granted with TTL(${response.grantedTTL}s), remaining(${remaining})`;
     if (!keys) return lines([`lease ${id} ${times}`]);
     const parts: Buffer[] = [Buffer.from(`lease ${id} ${times}, attached keys([`)];
     for (const [index, key] of response.keys.entries()) {

@@ -5,11 +5,11 @@ import type {
   AuthRoleListResponse,
   AuthUserGetResponse,
   AuthUserListResponse,
-  LeaseTimeToLiveResponse,
   Member,
   MemberAddResponse,
   MemberListResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { LeaseTimes } from '../../tools/read/cluster-state/cluster-state.js';
 import type { AccessAnswer, NewMember } from './printer.js';
 import { SimplePrinter } from './simple-printer.js';
 
@@ -25,7 +25,7 @@ export class TerminalPrinter extends SimplePrinter {
     this.#hex = hex;
   }
 
-  override leaseTimeToLive(response: LeaseTimeToLiveResponse, withKeys: boolean): Buffer {
+  override leaseTimeToLive(response: LeaseTimes, withKeys: boolean): Buffer {
     const keys = response.keys.map(shown);
     return super.leaseTimeToLive({ ...response, keys }, withKeys);
   }

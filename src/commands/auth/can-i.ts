@@ -11,13 +11,16 @@ import {
 import { type KeyRange, keyRange, type RangeFlags } from '../../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand, type ClientContext } from '../../cli/frame/bases/client-command.js';
+import { StateCommand } from '../../cli/frame/bases/state-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { STORED_STATE_FLAGS } from '../../cli/sources/stored-state-flags.js';
 import { RpcError } from '../../protocol/proto/errors.js';
+import type { ClusterState } from '../../tools/read/cluster-state/cluster-state.js';
 
 const FLAGS = {
   prefix: boolFlag('ask about every key that starts with the given one'),
   'from-key': boolFlag('ask about the given key and every key after it in byte order'),
+  ...STORED_STATE_FLAGS,
 };
 
 const ROOT = 'root';
@@ -28,7 +31,7 @@ const ROOT = 'root';
  * user and its roles from the server, so it works with every etcd, and users may ask about
  * themselves.
  */
-export default class AuthCanI extends ClientCommand<typeof FLAGS> {
+export default class AuthCanI extends StateCommand<typeof FLAGS> {
   static override summary = 'Checks whether a user may read or write a key, and explains why';
   static override formats = ['simple', 'json'] as const;
   static override usage = 'auth can-i [options] <user name> <read or write> <key> [range_end]';
@@ -45,17 +48,17 @@ export default class AuthCanI extends ClientCommand<typeof FLAGS> {
       throw badArguments('auth can-i requires user name, read or write, and key [range_end]');
     }
     const range = wantedRange(key, end, input.flags);
-    await this.withClient('before-setup', async (context) => {
-      const verdict = await verdictFor(context, user, access, range);
-      this.terminal.out(context.printer.access({ user, access, range, verdict }));
-      await this.#tellIfOff(context);
+    await this.withState('before-setup', async (state, printer) => {
+      const verdict = await verdictFor(state, user, access, range);
+      this.terminal.out(printer.access({ user, access, range, verdict }));
+      await this.#tellIfOff(state);
       if (!verdict.allowed) throw new CommandFailure(ExitCode.Error);
     });
   }
 
   /** Warns that the verdict does not apply yet if authentication is disabled. */
-  async #tellIfOff(context: ClientContext): Promise<void> {
-    if (await isOff(context)) {
+  async #tellIfOff(state: ClusterState): Promise<void> {
+    if (await isOff(state)) {
       this.terminal.error(
         'Authentication is off: until it is enabled, everybody may do everything.\n',
       );
@@ -76,25 +79,25 @@ function wantedRange(key: string, end: string | undefined, flags: RangeFlags): K
 }
 
 async function verdictFor(
-  { client, options }: ClientContext,
+  state: ClusterState,
   user: string,
   access: Access,
   { key, rangeEnd }: KeyRange,
 ): Promise<Verdict> {
-  const { roles } = await client.auth.userGet(user, options);
+  const { roles } = await state.user(user);
   // A user with the role root may do everything. Do not ask the server for that role: it can be
   // granted without ever having been created.
   if (roles.includes(ROOT)) return MAY_EVERYTHING;
   const granted: RolePermissions[number][] = [];
   for (const role of roles) {
-    granted.push({ role, permissions: (await client.auth.roleGet(role, options)).perm });
+    granted.push({ role, permissions: (await state.role(role)).perm });
   }
   return judge(granted, access, { key: keyText(key), rangeEnd: keyText(rangeEnd) });
 }
 
-async function isOff({ client, options }: ClientContext): Promise<boolean> {
+async function isOff(state: ClusterState): Promise<boolean> {
   try {
-    return !(await client.auth.status(options)).enabled;
+    return !(await state.authStatus()).enabled;
   } catch (error) {
     // etcd 3.4 cannot tell whether authentication is enabled, and 3.5 and 3.6 tell only root. In
     // those cases, print the answer without the warning that authentication is off.

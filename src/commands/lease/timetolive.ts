@@ -3,18 +3,19 @@ import { leaseIdArgument } from '../../cli/cluster/lease-id.js';
 import { ExitCode } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import { StateCommand } from '../../cli/frame/bases/state-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { callFailure } from '../../cli/frame/connection/session.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
+import { STORED_STATE_FLAGS } from '../../cli/sources/stored-state-flags.js';
 
-const FLAGS = { keys: boolFlag('also list the keys attached to the lease') };
+const FLAGS = { keys: boolFlag('also list the keys attached to the lease'), ...STORED_STATE_FLAGS };
 
 /**
  * `lease timetolive` (etcd: etcdctl/ctlv3/command/lease_command.go). As in etcdctl,
  * `--command-timeout` does not apply: the command waits until a server answers.
  */
-export default class LeaseTimeToLive extends ClientCommand<typeof FLAGS> {
+export default class LeaseTimeToLive extends StateCommand<typeof FLAGS> {
   static override summary = 'Shows the remaining TTL of a lease';
   static override knownAs = ['lease|session ttl|get'];
   static override formats = RESPONSE_FORMATS;
@@ -28,8 +29,8 @@ export default class LeaseTimeToLive extends ClientCommand<typeof FLAGS> {
     const id = leaseIdArgument(
       singleArgument(input.positionals, 'lease timetolive command needs lease ID as argument'),
     );
-    await this.withClient('none', async ({ client, printer }) => {
-      const response = await client.lease.timeToLive({ ID: id, keys }).catch((error) => {
+    await this.withState('none', async (state, printer) => {
+      const response = await state.lease(id, keys).catch((error) => {
         throw callFailure(error, ExitCode.BadConnection);
       });
       this.terminal.out(printer.leaseTimeToLive(response, keys));

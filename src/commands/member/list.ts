@@ -1,9 +1,10 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import { StateCommand } from '../../cli/frame/bases/state-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
+import { STORED_STATE_FLAGS } from '../../cli/sources/stored-state-flags.js';
 
 const FLAGS = {
   consistency: valueFlag(
@@ -14,10 +15,11 @@ const FLAGS = {
       values: ['l', 's'],
     },
   ),
+  ...STORED_STATE_FLAGS,
 };
 
 /** `member list` (etcd: etcdctl/ctlv3/command/member_command.go). */
-export default class MemberList extends ClientCommand<typeof FLAGS> {
+export default class MemberList extends StateCommand<typeof FLAGS> {
   static override summary = 'Lists the members of the cluster';
   static override description =
     `Lists the members of the cluster. The simple format has one line per member: its id, whether it has
@@ -42,8 +44,8 @@ started, its name, its peer URLs, its client URLs, and whether it is a learner.`
       // the same.
       throw new CommandFailure(ExitCode.BadFeature, 'unknown consistency flag "l"');
     }
-    await this.withClient('before-setup', async ({ client, printer, options }) => {
-      const response = await client.cluster.memberList(flags.consistency === 'l', options);
+    await this.withState('before-setup', async (state, printer) => {
+      const response = await state.members(flags.consistency === 'l');
       this.terminal.out(printer.memberList(response));
     });
   }

@@ -1,19 +1,23 @@
 import { boolFlag } from '../../base/flags/declaration.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import { StateCommand } from '../../cli/frame/bases/state-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 import type { Printer } from '../../cli/output/printer.js';
-import type { AuthClient } from '../../client/auth-client.js';
+import { STORED_STATE_FLAGS } from '../../cli/sources/stored-state-flags.js';
+import type { ClusterState } from '../../tools/read/cluster-state/cluster-state.js';
 
-const FLAGS = { detail: boolFlag('also show which keys each role may read and write') };
+const FLAGS = {
+  detail: boolFlag('also show which keys each role may read and write'),
+  ...STORED_STATE_FLAGS,
+};
 
 /**
  * `user get` (etcd: etcdctl/ctlv3/command/user_command.go). As in etcdctl, `--command-timeout` does
  * not apply: the command waits until a server answers.
  */
-export default class UserGet extends ClientCommand<typeof FLAGS> {
+export default class UserGet extends StateCommand<typeof FLAGS> {
   static override summary = 'Shows the roles of a user';
   static override knownAs = ['acl getuser'];
   static override formats = RESPONSE_FORMATS;
@@ -27,14 +31,14 @@ export default class UserGet extends ClientCommand<typeof FLAGS> {
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
     const name = singleArgument(positionals, 'user get command requires user name as its argument');
-    await this.withClient('none', async ({ client, printer }) => {
-      const response = await client.auth.userGet(name);
+    await this.withState('none', async (state, printer) => {
+      const response = await state.user(name);
       if (!flags.detail) {
         this.terminal.out(printer.userGet(name, response));
         return;
       }
       this.terminal.out(`User: ${name}\n`);
-      for (const role of response.roles) await this.#printRole(role, client.auth, printer);
+      for (const role of response.roles) await this.#printRole(role, state, printer);
     });
   }
 
@@ -42,8 +46,8 @@ export default class UserGet extends ClientCommand<typeof FLAGS> {
    * As in etcdctl, the `User:` line and the blank line before each role are printed in every output
    * format.
    */
-  async #printRole(role: string, auth: AuthClient, printer: Printer): Promise<void> {
+  async #printRole(role: string, state: ClusterState, printer: Printer): Promise<void> {
     this.terminal.out('\n');
-    this.terminal.out(printer.roleGet(role, await auth.roleGet(role)));
+    this.terminal.out(printer.roleGet(role, await state.role(role)));
   }
 }

@@ -33,7 +33,7 @@ export function loggedMembership(
 ): MembershipRows {
   const backend = new MemoryBackend();
   const cluster = new Cluster(identity.clusterId, identity.memberId, backend);
-  if (store !== undefined) loadStore(cluster, store);
+  if (store !== undefined) loadV2Members(cluster, store);
   for (const entry of entries) if (entry.index <= upTo) applyEntry(cluster, entry);
   const all = Buffer.alloc(0);
   return {
@@ -43,7 +43,8 @@ export function loggedMembership(
   };
 }
 
-function loadStore(cluster: Cluster, store: Buffer): void {
+/** Adds the members in the v2 store of a `.snap` file to a cluster. */
+export function loadV2Members(cluster: Cluster, store: Buffer): void {
   const { members, removed, clusterVersion } = decodeV2Store(store);
   for (const member of members) cluster.put(member);
   for (const id of removed) cluster.remove(id);

@@ -1,4 +1,5 @@
 import { goJson } from '../../base/go-json.js';
+import type { Member as WireMember } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** One member of the cluster. */
 export interface Member {
@@ -90,4 +91,15 @@ export function isSoleVoter(
 ): boolean {
   const voters = members.filter(({ isLearner }) => !isLearner);
   return voters.length === 1 && voters[0]?.id === id;
+}
+
+/** Returns a member as etcd's responses list it. */
+export function wireMember(member: Member): WireMember {
+  return {
+    ID: member.id,
+    name: member.name,
+    peerURLs: [...member.peerUrls],
+    clientURLs: [...member.clientUrls],
+    isLearner: member.isLearner,
+  };
 }

@@ -1,10 +1,10 @@
 import type { MembershipAdmin } from '../../member/admin/membership-admin.js';
 import type { LocalMember } from '../../member/local-member.js';
 import type { Member } from '../../member/membership/member.js';
+import { wireMember } from '../../member/membership/member.js';
 import type { RpcMethod } from '../../protocol/grpc/transport.js';
 import { parseMemberUrl } from '../../protocol/net/urls.js';
 import { etcdError } from '../../protocol/proto/errors.js';
-import type { Member as WireMember } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import { type Callers, tokenOf } from './callers.js';
 import { unaryMethod } from './methods.js';
@@ -61,14 +61,4 @@ function urlTexts(urls: readonly string[]): string[] {
   } catch {
     throw etcdError('MemberBadURLs');
   }
-}
-
-function wireMember(member: Member): WireMember {
-  return {
-    ID: member.id,
-    name: member.name,
-    peerURLs: [...member.peerUrls],
-    clientURLs: [...member.clientUrls],
-    isLearner: member.isLearner,
-  };
 }

@@ -96,7 +96,7 @@ async function warnOfLag({ fs, path, walDirectory, onLag }: FileSourceOptions): 
 }
 
 /** Returns the log that a path is or contains; undefined if there is none that can be read. */
-async function logAt(fs: Fs, path: string): Promise<LogFiles | undefined> {
+export async function logAt(fs: Fs, path: string): Promise<LogFiles | undefined> {
   if ((await fs.stat(path)) === undefined) return undefined;
   try {
     return await findLog(fs, path);
@@ -109,7 +109,7 @@ async function logAt(fs: Fs, path: string): Promise<LogFiles | undefined> {
 }
 
 /** Returns the path of a directory's database; undefined if it has none. */
-async function databaseIn(
+export async function databaseIn(
   fs: Fs,
   path: string,
   walDirectory?: string,

@@ -53,6 +53,8 @@ export interface ReplayOptions {
   readonly base?: Database | undefined;
   /** The keys of rows in `base` that are left out. */
   readonly omitted?: ReadonlySet<KeyText> | undefined;
+  /** Whether all keys of `base` are left out. No entry may then change a key or revoke a lease. */
+  readonly omitsKeys?: boolean;
   /** Gets all rows of keys in their order, those of `base` first. It must not keep them. */
   readonly onRows: (rows: readonly Row[]) => Promise<void>;
   /**
@@ -113,6 +115,14 @@ export class Replay {
     const replay = new Replay(options, backend, store, leases);
     await replay.#load();
     return replay;
+  }
+
+  get lessor(): Lessor {
+    return this.#parts.lessor;
+  }
+
+  get alarms(): AlarmStore {
+    return this.#parts.alarms;
   }
 
   /** Such as `3.5.0`; empty if unknown. */
@@ -197,13 +207,13 @@ export class Replay {
   }
 
   async #load(): Promise<void> {
-    const { base, onRows, visit, omitted } = this.#options;
+    const { base, onRows, visit, omitted, omitsKeys } = this.#options;
     const { backend, store, lessor, auth, alarms, following } = this.#parts;
     for (const name of SMALL_BUCKETS) {
       for (const row of base ? await rowsOf(base, name) : []) backend.put(name, ...row);
     }
     const restorer = store.newRestorer();
-    const keys = base && (await findBucket(base, 'key'));
+    const keys = base && !omitsKeys ? await findBucket(base, 'key') : undefined;
     const reuses = backend instanceof PassingBackend;
     for await (const batch of keys?.rows({ visit, reuses, blocks: reuses }) ?? []) {
       const rows = omitted?.size ? batch.filter(([key]) => !omitted.has(keyText(key))) : batch;

@@ -4,7 +4,11 @@ import { counted } from '../../../base/counted.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownKey } from '../../../base/shown-key.js';
-import { loggedRequestOf, operationOf } from '../../../member/replay/outcomes/logged-request.js';
+import {
+  type LoggedRequest,
+  loggedRequestOf,
+  operationOf,
+} from '../../../member/replay/outcomes/logged-request.js';
 import { isUnusable } from '../../../member/replay/outcomes/stored-facts.js';
 import { forEachWrite, keysOf } from '../../../member/replay/outcomes/writes.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
@@ -130,23 +134,27 @@ async function applyCommitted(
   const { committedIndex } = await import('../../../member/replay/outcomes/log-outcomes.js');
   const { writeHistory } = await import('../state/replayed-file.js');
   const committed = await committedIndex(reader, facts);
-  const warning = await uncommittedWarning(reader, committed);
+  const pending = await uncommittedWarning(reader, committed, ({ kind }) => !PASSING.has(kind));
+  const warning = pending && `Warning: ${pending}`;
   // Without a warning, it is a `.snap` file that shows later changes, which the WAL has lost.
   if (committed <= facts.appliedIndex) return warning === undefined ? undefined : { warning };
   const isWritten = await writeHistory({ fs, path, base: { fs, path: facts.path } }, reader, facts);
   return isWritten ? { path, warning } : undefined;
 }
 
-async function uncommittedWarning(
+/** Names the requests after the entry `committed` that matter to an answer, if there are any. */
+export async function uncommittedWarning(
   reader: LogReader,
   committed: number,
+  matters: (logged: LoggedRequest) => boolean,
 ): Promise<string | undefined> {
   let count = 0;
   let example = '';
   await reader.entries(
     (entry) => {
       const logged = loggedRequestOf(entry);
-      if (!PASSING.has(logged.kind)) count += 1;
+      if (!matters(logged)) return;
+      count += 1;
       forEachWrite(operationOf(logged), (write) => {
         example ||= `, such as a write of ${shownKey(keyBytes(keysOf(write).start))},`;
       });
@@ -156,7 +164,7 @@ async function uncommittedWarning(
   if (count === 0) return undefined;
   const { dataDirectory, directory } = reader.files;
   const command = `etcdkit dump-logs ${shellWord(dataDirectory ?? directory)} --last ${reader.outline.lastIndex - committed}`;
-  return `Warning: ${counted(count, 'request')} at the end of the WAL${example} may be uncommitted, and ${count === 1 ? 'is' : 'are'} left out. See "${command}".`;
+  return `${counted(count, 'request')} at the end of the WAL${example} may be uncommitted, and ${count === 1 ? 'is' : 'are'} left out. See "${command}".`;
 }
 
 /**

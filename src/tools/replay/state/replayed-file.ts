@@ -101,18 +101,31 @@ export async function writeHistory(
   const from = file.base && facts ? facts.appliedIndex + 1 : 1;
   const range = { from, to: await committedIndex(log, facts) };
   const { valueKeys } = await LogContents.of(log);
-  return writeReplayed({ ...file, valueKeys }, async (replay) => {
-    let [next, compacted] = [range.from, replay.store.compactRevision];
-    await log.entries((entry) => {
-      if (entry.index !== next || !entry.isVerified || entry.status === 'uncertain') return;
-      const [logged, before] = [loggedRequestOf(entry), replay.store.compactRevision];
-      if (replay.apply(entry, logged)) next += 1;
-      // A standby never had the rows that its source had compacted, so such a compaction stays.
-      const after = replay.store.compactRevision;
-      if (logged.kind === 'follow' && after !== before) compacted = after;
-      return replay.backpressure();
-    }, range);
-    replay.markCompacted(compacted);
-    return next > range.to;
-  });
+  return writeReplayed(
+    { ...file, valueKeys },
+    async (replay) => (await applyEntries(replay, log, range)) >= range.to,
+  );
+}
+
+/**
+ * Applies a range of entries without their compactions, until one is missing or its effect cannot
+ * be known. Returns the index that the state has reached.
+ */
+export async function applyEntries(
+  replay: Replay,
+  log: EntryLog,
+  range: { readonly from: number; readonly to: number },
+): Promise<number> {
+  let [next, compacted] = [range.from, replay.store.compactRevision];
+  await log.entries((entry) => {
+    if (entry.index !== next || !entry.isVerified || entry.status === 'uncertain') return;
+    const [logged, before] = [loggedRequestOf(entry), replay.store.compactRevision];
+    if (replay.apply(entry, logged)) next += 1;
+    // A standby never had the rows that its source had compacted, so such a compaction stays.
+    const after = replay.store.compactRevision;
+    if (logged.kind === 'follow' && after !== before) compacted = after;
+    return replay.backpressure();
+  }, range);
+  replay.markCompacted(compacted);
+  return next - 1;
 }

@@ -122,6 +122,8 @@ export interface Source {
   temporaryDirectory(): Promise<string>;
   /** Replaces the path of an unpacked snapshot in an error's message with the source's name. */
   named(error: unknown): unknown;
+  /** Like {@link named}, for a text. */
+  withName(text: string): string;
   close(): Promise<void>;
 }
 
@@ -401,7 +403,7 @@ class OpenedSource implements Source {
     const temporary = await this.temporaryDirectory();
     const path = await this.path();
     const { onNotice } = this.#request;
-    const onLag = onNotice && ((warning: string) => onNotice(this.#withName(warning)));
+    const onLag = onNotice && ((warning: string) => onNotice(this.withName(warning)));
     const storedTimes = this.#storedTimes();
     const request = { ...options, fs: nodeFs, path, name, temporary, checksHash, storedTimes };
     const original = path === this.#unpacked ? this.name : undefined;
@@ -472,12 +474,12 @@ class OpenedSource implements Source {
   }
 
   named(error: unknown): unknown {
-    if (isError(error) && this.#withName(error.message) !== error.message)
-      error.message = this.#withName(error.message);
+    if (isError(error) && this.withName(error.message) !== error.message)
+      error.message = this.withName(error.message);
     return error;
   }
 
-  #withName(text: string): string {
+  withName(text: string): string {
     const paths = [this.#unpacked, this.#received].filter((path) => path !== undefined);
     return paths.reduce((rest, path) => rest.replaceAll(path, () => this.name), text);
   }

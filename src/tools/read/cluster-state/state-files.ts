@@ -1,0 +1,100 @@
+import type { CleanupStack } from '../../../base/cleanup-stack.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { committedIndex } from '../../../member/replay/outcomes/log-outcomes.js';
+import { factsOf, type StoredFacts } from '../../../member/replay/outcomes/stored-facts.js';
+import { findLog, type LogFiles } from '../../../storage/offline/find-log.js';
+import { lagWarning } from '../../replay/examination/later-changes.js';
+import { memberFiles } from '../../replay/examination/member-files.js';
+import { MemberLog } from '../../replay/outcomes/member-log.js';
+import type { Shortfall } from '../../sources/completeness.js';
+import { databaseIn, logAt } from '../../sources/open-files.js';
+import { ReadableDatabase } from '../../sources/readable-database.js';
+import { filesFrom } from '../wal-view/wal-tail.js';
+
+export interface StateOptions {
+  readonly fs: Fs;
+  /** A database file, a data directory or a WAL directory. */
+  readonly path: string;
+  readonly walDirectory: string | undefined;
+  /** A private directory for temporary files. */
+  readonly temporary: string;
+  /** Gets what must be closed after the last read. */
+  readonly cleanups: CleanupStack;
+  readonly report: (shortfall: Shortfall) => void;
+  readonly onNotice: (line: string) => void;
+  readonly onProgress: ((done: number, total: number) => void) | undefined;
+}
+
+export interface StateWal {
+  readonly files: LogFiles;
+  /** Has only the files with the entries that the database lacks. */
+  readonly log: MemberLog;
+  readonly committed: number;
+}
+
+/** An open database, an open WAL, or both. */
+export interface StateFiles extends StateOptions {
+  readonly database: ReadableDatabase | undefined;
+  readonly facts: StoredFacts | undefined;
+  readonly wal: StateWal | undefined;
+  readonly dataDirectory: string | undefined;
+  readonly isInUse: boolean;
+}
+
+/** @throws ToolError, NoLogError, and the errors of `openDatabase` */
+export async function openStateFiles(options: StateOptions): Promise<StateFiles> {
+  const { fs, path, walDirectory, temporary, cleanups } = options;
+  const files = await (walDirectory === undefined ? logAt(fs, path) : findLog(fs, walDirectory));
+  if (files?.isWhole === false) {
+    throw new ToolError('invalid-argument', `${walDirectory ?? path} is only one file of a WAL`, {
+      hint: 'name the data directory',
+    });
+  }
+  const dataDirectory = walDirectory === undefined ? files?.dataDirectory : path;
+  const file =
+    files === undefined
+      ? path
+      : dataDirectory && (await databaseIn(fs, dataDirectory, walDirectory));
+  const database = file ? await ReadableDatabase.open(fs, file, temporary) : undefined;
+  cleanups.add(() => database?.close());
+  await database?.checkHash(new AbortController().signal);
+  const facts = await database?.read(factsOf);
+  if (files === undefined) await warnOfMissingWal(options);
+  const wal = files && (await openWal(options, files, dataDirectory, facts));
+  const isInUse =
+    dataDirectory !== undefined && (await memberFiles(fs, { dataDirectory, walDirectory })).isInUse;
+  return { ...options, database, facts, wal, dataDirectory, isInUse };
+}
+
+async function openWal(
+  { fs, path, cleanups, report, onProgress }: StateOptions,
+  files: LogFiles,
+  dataDirectory: string | undefined,
+  facts: StoredFacts | undefined,
+): Promise<StateWal> {
+  const needed = await filesFrom(fs, files, facts?.appliedIndex ?? 0);
+  const log = await MemberLog.open(fs, needed, { dataDirectory, onProgress });
+  cleanups.add(() => log.close());
+  const { beginsEmpty, identity } = log.reader.outline;
+  if (facts === undefined && !beginsEmpty) {
+    const start = 'the WAL does not begin with the first entry of its cluster';
+    throw new ToolError('failed', `${path}: ${start}, and the database is missing`);
+  }
+  const listed = [...(log.facts?.members ?? []), ...(log.facts?.removedMembers ?? [])];
+  if (listed.length > 0 && identity.memberId !== 0n && !listed.includes(identity.memberId)) {
+    const text =
+      'the database does not list the member that wrote the WAL. Unless that member was just joining, it is of another cluster.';
+    report({ kind: 'caveat', text });
+  }
+  return { files, log, committed: await committedIndex(log.reader, facts) };
+}
+
+async function warnOfMissingWal({ fs, path, report, onNotice }: StateOptions): Promise<void> {
+  if ((await fs.stat(path))?.isDirectory) {
+    const text = `${path} has no WAL that can be read, so the last changes may be missing. If the member runs with --wal-dir, add that flag.`;
+    return report({ kind: 'caveat', text });
+  }
+  const warning = await lagWarning(fs, path);
+  if (warning !== undefined) onNotice(warning);
+}

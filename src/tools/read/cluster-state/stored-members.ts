@@ -1,0 +1,105 @@
+import { keyBytes } from '../../../base/bytes.js';
+import { decodeConfState } from '../../../member/apply/conf-state-json.js';
+import { loadV2Members } from '../../../member/bootstrap/logged-membership.js';
+import { applyMembershipChange } from '../../../member/membership/apply-conf-change.js';
+import { Cluster } from '../../../member/membership/cluster.js';
+import { formatId, type Member } from '../../../member/membership/member.js';
+import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
+import type { Replay } from '../../../member/replay/state/replay.js';
+import type { ConfState } from '../../../raft/types.js';
+import { MemoryBackend } from '../../../storage/backend/memory.js';
+import { findBucket } from '../../../storage/offline/database.js';
+import { lastSoundIndex } from '../../../storage/offline/log-coverage.js';
+import { newestSnapshot, snapDirectoryOf } from '../../../storage/offline/log-directory.js';
+import { type LogEntry, LogReader } from '../../../storage/offline/log-reader.js';
+import { filesFrom } from '../wal-view/wal-tail.js';
+import type { StateFiles } from './state-files.js';
+
+/**
+ * These releases take their members from the v2 store. The list in their database can be wrong: it
+ * may keep the old cluster's members after a restore, or miss a promotion.
+ */
+const USES_V2_STORE = /^3\.[0-5]\./;
+
+/** Returns the members after the last committed entry, sorted by id. */
+export async function storedMembers(
+  files: StateFiles,
+  { backend, version }: Replay,
+): Promise<Member[]> {
+  const { facts, wal, report } = files;
+  const cluster = new Cluster(0n, 0n, backend);
+  cluster.restore();
+  if (facts !== undefined && USES_V2_STORE.test(version) && !facts.path.endsWith('.lmdb')) {
+    const logged = await membersOfV2Store(files);
+    if (logged !== undefined) return logged;
+    if (!agreesWithRaft(cluster.members(), await raftMembers(files))) {
+      const text =
+        'this list is from a database of etcd 3.4 or 3.5, which may keep former members and miss promotions. Only the .snap files and the WAL could confirm it.';
+      report({ kind: 'caveat', text });
+    }
+  }
+  if (wal !== undefined) {
+    const { reader } = wal.log;
+    const applied = facts?.appliedIndex ?? 0;
+    const to = Math.min(wal.committed, lastSoundIndex(reader.outline, applied));
+    await reader.entries((entry) => apply(cluster, entry, files), { from: applied + 1, to });
+  }
+  return cluster.members();
+}
+
+/** Returns undefined if the WAL does not lead from a `.snap` file to the last committed entry. */
+async function membersOfV2Store(files: StateFiles): Promise<Member[] | undefined> {
+  const { fs, wal, facts, dataDirectory } = files;
+  if (wal === undefined || dataDirectory === undefined) return undefined;
+  const directory = snapDirectoryOf(dataDirectory);
+  const snapshot = (await fs.stat(directory)) && (await newestSnapshot(fs, directory));
+  const start = snapshot?.index ?? 0;
+  const to = Math.max(wal.committed, facts?.appliedIndex ?? 0);
+  const reader = await LogReader.open(fs, await filesFrom(fs, wal.files, start));
+  try {
+    if (lastSoundIndex(reader.outline, start) < to) return undefined;
+    const cluster = new Cluster(0n, 0n, new MemoryBackend());
+    if (snapshot !== undefined) loadV2Members(cluster, snapshot.data);
+    await reader.entries((entry) => apply(cluster, entry, files), { from: start + 1, to });
+    return cluster.members();
+  } finally {
+    await reader.close();
+  }
+}
+
+/** Returns the ids that Raft uses, which a database has since etcd 3.5. */
+async function raftMembers({ database }: StateFiles): Promise<ConfState | undefined> {
+  const row = await database?.read(async (base) =>
+    (await findBucket(base, 'meta'))?.get(keyBytes('confState')),
+  );
+  return row && decodeConfState(row.toString());
+}
+
+function agreesWithRaft(members: readonly Member[], raft: ConfState | undefined): boolean {
+  if (raft === undefined || raft.voters.length + raft.learners.length !== members.length)
+    return false;
+  return members.every(({ id, isLearner }) =>
+    (isLearner ? raft.learners : raft.voters).includes(id),
+  );
+}
+
+function apply(cluster: Cluster, entry: LogEntry, { facts, report }: StateFiles): void {
+  const logged = loggedRequestOf(entry);
+  if (logged.kind === 'clusterMemberAttrSet') {
+    const { name = '', clientUrls = [] } = logged.request.memberAttributes ?? {};
+    cluster.setAttributes(logged.request.memberID, name, clientUrls);
+  }
+  if (logged.kind !== 'conf') return;
+  // No file records `--max-learners`, but a member that the database knows was within that limit.
+  const { nodeId = 0n } = logged.request;
+  const wasAccepted = facts?.members.has(nodeId) || facts?.removedMembers.has(nodeId);
+  const { refusal } = applyMembershipChange(
+    cluster,
+    entry,
+    wasAccepted ? Number.POSITIVE_INFINITY : undefined,
+  );
+  if (refusal?.reason === 'TooManyLearners' && entry.index > (facts?.appliedIndex ?? 0)) {
+    const text = `entry ${entry.index} adds a further learner, ${formatId(nodeId)}. It is left out, which is wrong if --max-learners allowed it.`;
+    report({ kind: 'caveat', text });
+  }
+}
