@@ -28,6 +28,7 @@ import { type Figure, plainFigure, rateFigure } from './results.js';
 import { MEBIBYTE } from './rounds.js';
 import { serverLogFigures } from './server-log-bench.js';
 import { ServerProcess, type ServerProgram } from './server-process.js';
+import { storedStateFigures } from './stored-state-bench.js';
 import type { ToolName } from './tool-process.js';
 import { verifySemantics } from './verify.js';
 import { WindowBench } from './window-bench.js';
@@ -147,6 +148,7 @@ export class Bench {
     if (only.includes('everyday')) figures.push(...(await everydayFigures(this.#parts)));
     if (only.includes('follow')) figures.push(...(await followFigures(this.#parts)));
     if (only.includes('offline')) figures.push(...(await this.#offline.run()));
+    if (only.includes('stored-state')) figures.push(...(await storedStateFigures(this.#parts)));
     if (only.includes('past') || only.includes('fortnight'))
       figures.push(...(await pastFigures(this.#parts)));
     if (only.includes('find')) figures.push(...(await findFigures(this.#parts)));

@@ -47,7 +47,7 @@ Measures this server and a real etcd side by side, with the same load, on the sa
   --quick          1 run of 2 seconds, 10,000 keys, and 100,000 for memory, restart and files
   --keys N         keys loaded where --many-keys does not apply, a power of ten (default 100000)
   --many-keys N    keys loaded for memory, restart and files, a power of ten (default 1000000)
-                   (a quarter of them for backup and offline)
+                   (a quarter of them for backup, offline and stored-state)
   --dir PATH       where the temporary data directories go (default ${tmpdir()})
   --etcd PATH      the real etcd, beside its etcdctl and etcdutl (default /usr/bin/etcd)
   --benchmark PATH the program tools/benchmark of etcd's sources, for go-client

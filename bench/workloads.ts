@@ -47,6 +47,7 @@ export const WORKLOAD_NAMES = [
   'everyday',
   'follow',
   'offline',
+  'stored-state',
   'command',
   'exec',
   'find',
