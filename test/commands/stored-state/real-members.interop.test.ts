@@ -17,7 +17,7 @@ import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { etcdkit } from './support.js';
 
-const ROOT = { username: 'root', password: 'secret' };
+const ROOT = { user: 'root', password: 'secret' };
 const LOGIN = '--user=root:secret';
 const STEPS = 120;
 /** The last changes before a kill are then only in the WAL. */
@@ -120,8 +120,10 @@ async function answers(lines: readonly string[], ...flags: string[]) {
 }
 
 describeReleases('--from prints what etcdctl printed', ['main', 6, 4, 5], (release) => {
-  // etcd 3.4 has no call for the status.
-  const lines = QUESTIONS.filter((line) => release.minor > 4 || !line.startsWith('auth status'));
+  // etcd 3.4 has no call for the status, and sends its alarms without a header.
+  const lines = QUESTIONS.filter(
+    (line) => release.minor > 4 || !/^auth status|^alarm.*json/.test(line),
+  );
   const rights = ['u0 read /k0/0', 'u1 write /k1/0', 'u2 read /k2 --prefix'].map(
     (words) => `auth can-i ${words}`,
   );
@@ -136,16 +138,16 @@ describeReleases('--from prints what etcdctl printed', ['main', 6, 4, 5], (relea
     ];
     const server = await start({ release, flags });
     await withClient(server.endpoint, (client) => live(client, random));
-    // The client logs in only once it is refused. Under an alarm, some patch releases would accept
-    // that request, and no file says which release ran.
-    for (const line of [
-      'alarm disarm',
-      'user add root:secret',
-      'user grant-role root root',
-      'auth enable',
-    ])
+    for (const line of ['user add root:secret', 'user grant-role root root', 'auth enable'])
       server.ctl(line.split(' '));
-    await withClient(server.endpoint, (client) => live(client, random), ROOT);
+    await withClient(
+      server.endpoint,
+      async (client) => {
+        expect((await client.auth.userList()).users).toContain('root');
+        await live(client, random);
+      },
+      ROOT,
+    );
     const expected = [
       ...liveAnswers(server, lines, LOGIN),
       ...(await answers(rights, `--endpoints=${server.endpoint}`, LOGIN)),
