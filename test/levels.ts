@@ -21,7 +21,7 @@ export const FULL_RUN_ONLY: readonly string[] = [
   'test/docs/{alerts,follower,schedules,units}.slow.test.ts',
 
   // Diagnoses on staged faults. `npm test` runs the rules on their recordings.
-  'test/interop/{outages/outages,slowness/slowness,patroni/failover,doctor-flags}.test.ts',
+  'test/interop/{outages/outages,slowness/slowness,patroni/failover,doctor-flags,doctor-v2}.test.ts',
   'test/e2e/doctor.test.ts',
   'test/tools/doctor/{platforms,settings,systemd}.slow.test.ts',
 
@@ -39,6 +39,8 @@ export const FULL_RUN_ONLY: readonly string[] = [
 
   // Further comparisons with etcdctl, of commands that `test/commands` checks too.
   'test/interop/{alarm,cluster,cluster-setup,concurrency,offline-hashkv}.test.ts',
+  // `stored-state/files` stays.
+  'test/commands/stored-state/real-members.interop.test.ts',
 
   // Large inputs.
   'test/interop/{snapshot-restore-scale,long-listings,many-values}.test.ts',

@@ -238,6 +238,27 @@ export function hasV2UserData(bytes: Uint8Array): boolean {
   );
 }
 
+/**
+ * Returns the paths for which etcd 3.6 refuses a store: those of keys, users, roles, and empty
+ * directories, which end with a slash (etcd: `IsMetaStoreOnly` in membership/storev2.go).
+ *
+ * @throws {SnapError} bad-v2-store
+ */
+export function v2UserPaths(bytes: Uint8Array): string[] {
+  const root = parseObject(asBuffer(bytes).toString('utf8'), 'store').Root;
+  const below = (node: unknown) => Object.values(childrenOf(node));
+  // `/2/users`, `/2/roles` and `/2/enabled` cannot be deleted, and do not count themselves.
+  const pending = [child(root, '1'), ...below(child(root, '2'))].flatMap(below);
+  const paths: string[] = [];
+  for (const node of pending) {
+    const children = below(node);
+    for (const each of children) pending.push(each);
+    if (children.length === 0 && isObject(node))
+      paths.push(`${node.Path}${isObject(node.Children) ? '/' : ''}`);
+  }
+  return paths.sort();
+}
+
 function isEmpty(object: JsonObject): boolean {
   return Object.keys(object).length === 0;
 }

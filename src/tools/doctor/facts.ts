@@ -334,6 +334,7 @@ export interface DirectoryFacts {
   readonly revision?: number | undefined;
   /** Whether its newest `.snap` file has keys of etcd's v2 API. */
   readonly hasV2Keys?: boolean;
+  readonly v2?: V2Facts | undefined;
   /** The version at which its cluster ran, such as `3.5.0`. */
   readonly clusterVersion?: string | undefined;
   /**
@@ -356,6 +357,16 @@ export interface DirectoryFacts {
   readonly place?: DirectoryPlace;
   /** Free space on the directory's disk; undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
+}
+
+/** The data of the v2 API in a directory of etcd 3.4 or 3.5. The lists have only the first paths. */
+export interface V2Facts {
+  /** The number of keys, empty directories, users and roles in the last Raft snapshot. */
+  readonly stored: number;
+  readonly storedPaths: readonly string[];
+  /** The number of v2 requests in the WAL after that snapshot. */
+  readonly requests: number;
+  readonly writtenPaths: readonly string[];
 }
 
 /** A Kubernetes object whose finalizers hold up the deletion of its namespace. */

@@ -285,7 +285,7 @@ export function bundleJson(
   // A message about damage may end with the names of the affected keys. Cut those off.
   const unnamed = (text: string) => text.replace(/\bthe keys? .*/s, 'some keys');
   const directories = facts.directories.map(
-    ({ damage, differences = [], keyLines: _, ...rest }) => {
+    ({ damage, differences = [], keyLines: _, v2: __, ...rest }) => {
       return { ...rest, damage: damage.map(unnamed), differences: differences.map(unnamed) };
     },
   );

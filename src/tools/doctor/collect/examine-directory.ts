@@ -37,6 +37,7 @@ import {
 } from '../../replay/examination/member-files.js';
 import { gradeStoredKeys } from '../../replay/examination/stored-keys.js';
 import type { DirectoryFacts, MemberFacts } from '../facts.js';
+import { v2DataOf } from './v2-data.js';
 
 /** Examines the data directory of a stopped member. Changes nothing. */
 export async function examineDirectory(
@@ -234,6 +235,7 @@ async function factsOfStopped(
     database?.verdict?.isSound === true &&
     (database.agreement?.fault ?? database.recordedMismatch) !== undefined &&
     fatal.length === 1;
+  const clusterVersion = await clusterVersionIn(fs, examination);
   const { memberId = 0n, clusterId = 0n } = outline?.identity ?? {};
   return {
     ...base,
@@ -253,7 +255,8 @@ async function factsOfStopped(
     isFreshlyRestored: outline?.lastTerm === 1 && !isBlank(examination),
     revision: database?.verdict?.isSound ? database.verdict.checked.revision : undefined,
     hasV2Keys: examination.hasV2Keys,
-    clusterVersion: await clusterVersionIn(fs, examination),
+    v2: await v2DataOf(fs, examination, clusterVersion),
+    clusterVersion,
     uncheckedRevision: uncheckedRevisionOf(database),
     keyCounts: grades && keyCountsOf(grades),
     keyLines: grades && storedKeyLines(grades),

@@ -15,6 +15,7 @@ import { logNotes } from './log/log-notes.js';
 import { fullDatabase, largeHistory } from './space.js';
 import { fileProblem, isUnusable } from './start-resources.js';
 import { refusalText } from './start-settings.js';
+import { v2Notes } from './v2-data.js';
 
 const MAX_IGNORED_SETTINGS = 5;
 
@@ -22,6 +23,7 @@ const MAX_IGNORED_SETTINGS = 5;
 export function notesOf(facts: Facts): readonly string[] {
   return [
     ...directoryNotes(facts),
+    ...v2Notes(facts),
     ...subjectsOf(facts).flatMap((each) => [...settingNotes(each), ...runningNotes(each, facts)]),
     ...logNotes(facts),
     ...electionNotes(facts),
