@@ -44,7 +44,7 @@ const OWN_FLAGS = {
 /** These ask for the output of etcd-dump-logs. */
 const FULL_FLAGS = ['raw', 'stream-decoder', 'start-snap'];
 /** These choose among the entries of one member. */
-const ONE_MEMBER_FLAGS = ['wal-dir', 'start-index', 'end-index', 'entry-type', 'last', 'events'];
+const ONE_MEMBER_FLAGS = ['wal-dir', 'start-index', 'end-index', 'entry-type', 'last'];
 
 const FLAGS = {
   ...OWN_FLAGS,
@@ -75,7 +75,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Prints the entries of a write-ahead log (WAL)';
   static override description =
-    'Prints the WAL of a running or stopped member. On a terminal, etcdkit says whose WAL it is, and prints one readable line for each entry. Given several members, it shows where their WALs diverge. It also takes a WAL directory or one WAL file. Corrupt records are skipped; the exit code is then 7.\n\nIn a pipe, and under the name etcd-dump-logs, it prints the entries after the last snapshot like etcd-dump-logs 3.6. With `-w json` every line is an object: a `log`, then one `entry` for each entry, then an `end`. With --raw there is one object for each record. Bytes are in base64; if a key is text, `key_text` has it. With `-w yaml` every entry is a document with readable keys and values, and with `-w k8s` only the Kubernetes objects are printed.';
+    'Prints the WAL of a running or stopped member. On a terminal, etcdkit says whose WAL it is, and prints one readable line for each entry. Given several members, it shows where their WALs diverge, or with --events who led in each term. It also takes a WAL directory or one WAL file. Corrupt records are skipped; the exit code is then 7.\n\nIn a pipe, and under the name etcd-dump-logs, it prints the entries after the last snapshot like etcd-dump-logs 3.6. With `-w json` every line is an object: a `log`, then one `entry` for each entry, then an `end`. With --raw there is one object for each record. Bytes are in base64; if a key is text, `key_text` has it. With `-w yaml` every entry is a document with readable keys and values, and with `-w k8s` only the Kubernetes objects are printed.';
   static override knownAs = [
     'wal dump|cat|print|list|get|log|logs DATA_DIR',
     'waldump|dump-wal DATA_DIR',
@@ -146,12 +146,14 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
     const misplaced = ['full', ...FULL_FLAGS, ...ONE_MEMBER_FLAGS].find((name) => given.has(name));
     if (misplaced !== undefined)
       throw badArguments(`--${misplaced} cannot be used with several members`);
+    if (flags.events && given.has('limit'))
+      throw badArguments('--limit cannot be used with --events of several members');
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const count = Number(flags.limit) || Number.POSITIVE_INFINITY;
     const paths = await this.openMembers(names);
-    const { dumpDivergence } = await import('../cli/wal/view/dump-summary.js');
+    const { dumpMembers } = await import('../cli/wal/view/dump-summary.js');
     await this.#withDisplay(names.join(), flags, (options) =>
-      dumpDivergence(paths, { asJson, count }, options),
+      dumpMembers(paths, { asJson, showsEvents: flags.events, count }, options),
     );
     requireDecrypted(await decodeOptions(flags));
   }

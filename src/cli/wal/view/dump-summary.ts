@@ -8,6 +8,7 @@ import { limitsOfDump } from '../../../tools/wal/log-limits.js';
 import type { LogDisplay } from '../log-reading.js';
 import { type ComparedMember, divergenceJson, printDivergence } from './print-divergence.js';
 import { type PrintOptions, printWal } from './print-entries.js';
+import { printLeaders } from './print-leaders.js';
 
 /* What `dump-logs` shows to a person: one member's entries, or the differences between members. */
 
@@ -59,9 +60,13 @@ export async function dumpSummary(
 }
 
 /** @throws CommandFailure if a WAL is damaged */
-export async function dumpDivergence(
+export async function dumpMembers(
   paths: readonly string[],
-  { asJson, count }: { readonly asJson: boolean; readonly count: number },
+  {
+    asJson,
+    showsEvents,
+    count,
+  }: { readonly asJson: boolean; readonly showsEvents: boolean; readonly count: number },
   options: SummaryOptions,
 ): Promise<void> {
   const { display } = options;
@@ -70,8 +75,10 @@ export async function dumpDivergence(
     for (const path of paths)
       members.push({ path, view: await openView({ dataDirectory: path }, options) });
     const ranges = await compareWals(members.map(({ view }) => view.parts.entries));
-    if (asJson) await display.write(divergenceJson(members, ranges));
-    else await printDivergence(members, ranges, count, { ...options, write: display.write });
+    const printing = { ...options, write: display.write };
+    if (showsEvents) await printLeaders(members, ranges, asJson, printing);
+    else if (asJson) await display.write(divergenceJson(members, ranges));
+    else await printDivergence(members, ranges, count, printing);
     const limits = (kind: 'faults' | 'notes'): string[] =>
       members.flatMap(({ path, view }) =>
         view.parts.log.limits()[kind].map((text) => `${path}: ${text}`),

@@ -14,7 +14,7 @@ export interface ComparedMember {
   readonly view: WalView;
 }
 
-type Labelled = ComparedMember & { readonly label: string };
+export type Labelled = ComparedMember & { readonly label: string };
 
 /**
  * Prints where the WALs of some members diverge, and what only some of them have.
@@ -64,8 +64,7 @@ export function divergenceJson(
 }
 
 function verdict(members: readonly Labelled[], ranges: readonly ComparedRange[]): string[] {
-  const conflicts = ranges.filter(isConflict);
-  const [first] = conflicts;
+  const first = ranges.find(isConflict);
   if (first === undefined) {
     const shared = ranges.flatMap(({ groups }) => groups).filter((group) => group.length > 1);
     if (shared.length === 0)
@@ -76,17 +75,24 @@ function verdict(members: readonly Labelled[], ranges: readonly ComparedRange[])
   }
   const before = ranges.find(({ to }) => to === first.from - 1)?.groups[0] ?? [];
   const agreesBefore = first.from === 1 || first.groups.flat().every((at) => before.includes(at));
+  return [
+    `The WALs diverge at entry ${first.from}${agreesBefore ? '' : ' or earlier'}.`,
+    haveDifferentHistories(members, ranges)
+      ? 'Different entries are committed at one index, so the members have different histories, as after a restore or --force-new-cluster.'
+      : 'No two sides are known to be committed. A leader overwrites uncommitted entries.',
+  ];
+}
+
+/** Whether different entries are committed at one index. */
+export function haveDifferentHistories(
+  members: readonly ComparedMember[],
+  ranges: readonly ComparedRange[],
+): boolean {
   const committedSides = ({ from, groups }: ComparedRange) =>
     groups.filter((group) =>
       members.some((each, at) => group.includes(at) && knowsCommitted(each, from)),
     );
-  const isSplit = conflicts.some((range) => committedSides(range).length > 1);
-  return [
-    `The WALs diverge at entry ${first.from}${agreesBefore ? '' : ' or earlier'}.`,
-    isSplit
-      ? 'Different entries are committed at one index, so the members have different histories, as after a restore or --force-new-cluster.'
-      : 'No two sides are known to be committed. A leader overwrites uncommitted entries.',
-  ];
+  return ranges.some((range) => isConflict(range) && committedSides(range).length > 1);
 }
 
 function isConflict({ groups }: ComparedRange): boolean {
@@ -108,7 +114,7 @@ function knowsCommitted({ view }: ComparedMember, index: number): boolean {
 }
 
 /** Calls the members by their names, or by their paths if two are copies of one member. */
-function labelled(members: readonly ComparedMember[]): Labelled[] {
+export function labelled(members: readonly ComparedMember[]): Labelled[] {
   const nameOf = ({ view: { parts } }: ComparedMember): string =>
     parts.survey.names.nameOf(parts.entries.outline.identity.memberId);
   const areDistinct = new Set(members.map(nameOf)).size === members.length;

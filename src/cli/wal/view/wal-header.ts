@@ -93,9 +93,20 @@ async function filesSentence({ log, files }: Parts): Promise<string> {
   const all = files.files.length;
   if (first === undefined)
     return 'No .snap file fits this WAL; "etcdkit verify" says whether the member can start.';
-  if (needed.length === all)
-    return `A start needs ${all === 1 ? 'the only WAL file' : `all ${all} WAL files`}.`;
-  return `A start needs ${needed.length} of ${all} WAL files, from ${first.name} on.`;
+  if (all === 1) return 'A start needs the only WAL file.';
+  const share =
+    needed.length === all
+      ? `all ${all} WAL files`
+      : `${needed.length} of ${all} WAL files, from ${first.name} on`;
+  return `A start needs ${share}. ${purgeSentence(needed.length, all)}`;
+}
+
+/** No file records the two flags, so this only says which of them holds the oldest file. */
+function purgeSentence(needed: number, all: number): string {
+  // etcd may keep its lock on the file before the first needed one, and then cannot purge it.
+  return all > needed + 1
+    ? 'For fewer files, lower --max-wals (0 keeps all); --snapshot-count decides how many are needed.'
+    : 'For fewer files, lower --snapshot-count: --max-wals purges only those before the last Raft snapshot.';
 }
 
 function laterTermSentence({ log }: Parts): string {

@@ -45,6 +45,14 @@ export class Terms {
     this.#last = { index, term };
   }
 
+  voteIn(term: number): bigint | undefined {
+    return this.#votes.get(term);
+  }
+
+  hasStartOf(term: number): boolean {
+    return this.#starts.has(term);
+  }
+
   /** An empty entry within a term is no election: Raft puts one in place of a refused change. */
   electionAt({ index, term, type, data }: EntryFields): Election | undefined {
     const start = this.#starts.get(term);
