@@ -10,6 +10,7 @@ import { RpcError } from '../../../src/protocol/proto/errors.js';
 import { describeReleases } from '../../support/describe-releases.js';
 import { withClient } from '../../support/etcd-contents.js';
 import { freePort } from '../../support/loopback.js';
+import { PATIENCE_MILLIS } from '../../support/patience.js';
 import { type RealEtcd, type RealEtcdOptions, startRealEtcd } from '../../support/real-etcd.js';
 import { REAL_ENVIRONMENT, REAL_ETCDCTL } from '../../support/real-programs.js';
 import { scaledSeeds } from '../../support/scale.js';
@@ -19,6 +20,7 @@ import { etcdkit } from './support.js';
 
 const ROOT = { user: 'root', password: 'secret' };
 const LOGIN = '--user=root:secret';
+const PATIENT = [`--dial-timeout=${PATIENCE_MILLIS}ms`, `--command-timeout=${PATIENCE_MILLIS}ms`];
 const STEPS = 120;
 /** The last changes before a kill are then only in the WAL. */
 const LAGGING = '--backend-batch-interval=1h';
@@ -98,7 +100,7 @@ function sorted(line: string, text: string): string {
 /** Returns what etcdctl prints, with the marks that a file has for the remaining time. */
 function liveAnswers({ endpoint }: RealEtcd, lines: readonly string[], ...flags: string[]) {
   return lines.map((line) => {
-    const words = [...line.split(' '), `--endpoints=${endpoint}`, ...flags];
+    const words = [...line.split(' '), `--endpoints=${endpoint}`, ...PATIENT, ...flags];
     const { stdout, status } = spawnSync(REAL_ETCDCTL, words, { encoding: 'utf8' });
     const marked = stdout
       // Go's text format of protobuf doubles a space in some builds.
@@ -112,7 +114,7 @@ function liveAnswers({ endpoint }: RealEtcd, lines: readonly string[], ...flags:
 async function answers(lines: readonly string[], ...flags: string[]) {
   const found = [];
   for (const line of lines) {
-    const { stdout, stderr, exitCode } = await etcdkit(line, ...flags);
+    const { stdout, stderr, exitCode } = await etcdkit(line, ...PATIENT, ...flags);
     expect(stderr).not.toContain('incomplete');
     found.push({ line, stdout: sorted(line, stdout), exitCode });
   }

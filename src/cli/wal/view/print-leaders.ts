@@ -1,6 +1,5 @@
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shownText } from '../../../base/shown-key.js';
-import { formatId } from '../../../member/membership/member.js';
 import { type LedTerm, ledTerms } from '../../../tools/read/wal-view/leaders.js';
 import { isClusterEvent } from '../../../tools/read/wal-view/member-survey.js';
 import type { ComparedRange } from '../../../tools/wal/divergence.js';
@@ -54,8 +53,8 @@ function termJson({ term, firstIndex, leader, isCertain, votes }: LedTerm): obje
   return {
     term,
     first_index: firstIndex,
-    [isCertain ? 'leader' : 'probable_leader']: leader === undefined ? undefined : formatId(leader),
-    votes: Object.fromEntries([...votes].map((ids) => ids.map(formatId))),
+    [isCertain ? 'leader' : 'probable_leader']: leader?.toString(16),
+    votes: Object.fromEntries([...votes].map((ids) => ids.map((id) => id.toString(16)))),
   };
 }
 
@@ -65,7 +64,7 @@ function cells(
 ): string[] {
   const nameOf = (id: bigint): string => {
     const names = members.map(({ view }) => view.parts.survey.names.nameOf(id));
-    return shownText(names.find((name) => name !== formatId(id)) ?? formatId(id));
+    return shownText(names.find((name) => name !== id.toString(16)) ?? id.toString(16));
   };
   const camps = [...new Set(votes.values())].map((candidate) => {
     const voters = [...votes.keys()].filter((id) => votes.get(id) === candidate);

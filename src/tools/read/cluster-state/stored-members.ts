@@ -1,13 +1,10 @@
 import { keyBytes } from '../../../base/bytes.js';
 import { decodeConfState } from '../../../member/apply/conf-state-json.js';
 import { loadV2Members } from '../../../member/bootstrap/logged-membership.js';
-import { applyMembershipChange } from '../../../member/membership/apply-conf-change.js';
 import { Cluster } from '../../../member/membership/cluster.js';
 import type { Member } from '../../../member/membership/member.js';
-import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
-import type { StoredFacts } from '../../../member/replay/outcomes/stored-facts.js';
+import { applyMemberEntry } from '../../../member/replay/state/member-entries.js';
 import type { Replay } from '../../../member/replay/state/replay.js';
-import type { EtcdError } from '../../../protocol/proto/errors.js';
 import type { ConfState } from '../../../raft/types.js';
 import { MemoryBackend } from '../../../storage/backend/memory.js';
 import { findBucket } from '../../../storage/offline/database.js';
@@ -91,23 +88,4 @@ function apply(cluster: Cluster, entry: LogEntry, { facts, report }: StateFiles)
     const text = `entry ${entry.index} adds a further learner. It is left out, which is wrong if --max-learners allowed it.`;
     report({ kind: 'caveat', text });
   }
-}
-
-/** Applies an entry if it concerns the members. Returns why the cluster has refused it, if it has. */
-export function applyMemberEntry(
-  cluster: Cluster,
-  entry: LogEntry,
-  facts: StoredFacts | undefined,
-): EtcdError | undefined {
-  const logged = loggedRequestOf(entry);
-  if (logged.kind === 'clusterMemberAttrSet') {
-    const { name = '', clientUrls = [] } = logged.request.memberAttributes ?? {};
-    cluster.setAttributes(logged.request.memberID, name, clientUrls);
-  }
-  if (logged.kind !== 'conf') return undefined;
-  // No file records `--max-learners`, but a member that the database knows was within that limit.
-  const { nodeId = 0n } = logged.request;
-  const wasAccepted = facts?.members.has(nodeId) || facts?.removedMembers.has(nodeId);
-  const maxLearners = wasAccepted ? Number.POSITIVE_INFINITY : undefined;
-  return applyMembershipChange(cluster, entry, maxLearners).refusal;
 }

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { loadV2Members } from '../../../member/bootstrap/logged-membership.js';
 import { Cluster } from '../../../member/membership/cluster.js';
+import { applyMemberEntry } from '../../../member/replay/state/member-entries.js';
 import { EntryType } from '../../../raft/types.js';
 import { MemoryBackend } from '../../../storage/backend/memory.js';
 import { lastSoundIndex } from '../../../storage/offline/log-coverage.js';
@@ -13,7 +14,6 @@ import {
 import type { LogEntry } from '../../../storage/offline/log-reader.js';
 import { attempt, resultOf } from '../../replay/examination/examine-database.js';
 import type { MemberLog } from '../../replay/outcomes/member-log.js';
-import { applyMemberEntry } from '../cluster-state/stored-members.js';
 
 /** The voters of a cluster after each of the entries `from` to `to`. */
 export interface VoterSpan {
