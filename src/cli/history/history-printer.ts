@@ -130,6 +130,7 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
       layout: hasTimes && hasLines ? 'lines' : untimed,
       style: isForPerson ? lineStyle(terminal, true) : undefined,
       showsKey: isMany,
+      hidesValues: flags.summary,
       folds: hasTimes && isMany && !flags.all,
       connection: revertFlags(input, names),
     });

@@ -3,6 +3,7 @@
  * `~ deployment/web  replicas: 2 -> 5`, and the command that takes the action back. `history` and
  * the plans of `revert` print them.
  */
+
 import { type Colours, coloursFor, NO_COLOURS } from '../../base/platform/colours.js';
 import { shellWord } from '../../base/shell-word.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
@@ -11,8 +12,9 @@ import type { ChangeSummary } from '../../tools/read/describe-change.js';
 import { type ActionChange, runsText } from '../../tools/write/actions/action.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
+import { factWords } from '../output/fact-words.js';
 import { clipped, textWidth } from '../output/text-width.js';
-import { fieldsText } from './change-lines.js';
+import { fieldsText, filledLines } from './change-lines.js';
 
 const SIGNS = { created: '+', changed: '~', deleting: '-', deleted: '-' } as const;
 const COLOURS = { created: 'green', changed: 'yellow', deleting: 'red', deleted: 'red' } as const;
@@ -30,6 +32,8 @@ const USUAL_PATH = /^(?:metadata\.|spec\.(?:jobTemplate\.spec\.)?(?:template\.sp
 
 export interface LineStyle {
   readonly colours: Colours;
+  /** Whether values, leases and causes are shown too. The lines that scripts read lack them. */
+  readonly showsFacts: boolean;
   /** Undefined if lines may have any length. */
   readonly columns: number | undefined;
   /** The one namespace that the user has named, which the lines then leave out. */
@@ -44,6 +48,7 @@ export function lineStyle(
 ): LineStyle {
   return {
     colours: isTerminal ? coloursFor(true, terminal.environment) : NO_COLOURS,
+    showsFacts: isTerminal === true,
     columns: isTerminal ? terminal.columns : undefined,
     namespace: namespaces.length === 1 ? namespaces[0] : undefined,
   };
@@ -64,15 +69,24 @@ export function changeLines(
   const lines = listed.map((change, index) => {
     const { effect, object } = change;
     const name = names[index] ?? '';
-    const padding = ' '.repeat(Math.max(0, width - textWidth(name)) + 2);
-    const room = (style.columns ?? Infinity) - textWidth(`  + ${name}${padding}`);
+    const padding = ' '.repeat(Math.max(0, width - textWidth(name)));
+    const room = (style.columns ?? Infinity) - textWidth(`  + ${name}${padding}  `);
     const details =
       effect === 'deleting' ? 'waits for its finalizers' : briefFields(change, object);
-    const rest = details && padding + clipped(details, Math.max(MIN_FIELD_COLUMNS, room));
-    return `  ${style.colours[COLOURS[effect]](`${SIGNS[effect]} ${name}`)}${rest}\n`;
+    const parts = [
+      clipped(details, Math.max(MIN_FIELD_COLUMNS, room)),
+      ...(style.showsFacts ? actionFacts(change) : []),
+    ];
+    const start = `  ${SIGNS[effect]} ${name}`;
+    const rest = parts.some(Boolean) ? filledLines([start + padding, ...parts], style.columns) : '';
+    return `  ${style.colours[COLOURS[effect]](start.trimStart())}${rest.slice(start.length)}\n`;
   });
   const others = changes.slice(listed.length);
   return lines.join('') + (others.length > 0 ? `  and ${countsText(others)}\n` : '');
+}
+
+export function actionFacts({ facts, effect }: ActionChange): string[] {
+  return facts === undefined ? [] : factWords(facts, effect === 'deleted');
 }
 
 /**

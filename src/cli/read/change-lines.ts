@@ -145,7 +145,8 @@ export function fieldsText({
  * value are left out.
  */
 export function summaryMembers(
-  change: Pick<ChangeSummary, 'time' | 'fields' | 'moreFields'> & Partial<ChangeSummary>,
+  change: Pick<ChangeSummary, 'time' | 'fields' | 'moreFields'> &
+    Partial<Pick<ChangeSummary, 'manager' | 'routine'>>,
 ): Members {
   const { time, manager, routine, fields, moreFields } = change;
   const iso = (millis: number | undefined) => millis && new Date(millis).toISOString();

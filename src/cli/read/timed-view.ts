@@ -27,6 +27,8 @@ interface TimedViewOptions {
   /** Set if the text goes to a terminal. The changes of one key are then a table. */
   readonly style: LineStyle | undefined;
   readonly showsKey: boolean;
+  /** Whether the value of a created or deleted key is left out of its line. */
+  readonly hidesValues: boolean;
   /** Whether routine changes are only counted. */
   readonly folds: boolean;
   /** The flags with which `revert` reaches the cluster; undefined if that is not known. */
@@ -63,7 +65,7 @@ export class TimedView {
 
   /** Returns the entries of those changes that are not folded. */
   entries({ changes, timeline }: HistoryBatch): Entry[] {
-    const { decoding, format } = this.#options;
+    const { decoding, format, hidesValues } = this.#options;
     return changes.flatMap((change): Entry[] => {
       // Most changes are heartbeats. Their keys alone identify them, so their values need not be
       // decoded.
@@ -78,7 +80,9 @@ export class TimedView {
       for (const name of isExact(time) || time.isDoubtful ? [] : (timeline?.evidence ?? []))
         this.#estimatedBy.add(name);
       this.#noteUninstall(summary);
-      return [this.#table?.add(change, summary) ?? (() => this.#textOf(change, summary))];
+      const facts = hidesValues ? { ...summary.facts, value: undefined } : summary.facts;
+      const shown = { ...summary, facts };
+      return [this.#table?.add(change, shown) ?? (() => this.#textOf(change, shown))];
     });
   }
 

@@ -9,7 +9,7 @@ import {
 } from '../../tools/write/actions/action.js';
 import { standingOf } from '../../tools/write/actions/taken-back.js';
 import { wholeActions } from '../../tools/write/actions/whole-actions.js';
-import { briefFields, nameText } from '../read/action-lines.js';
+import { actionFacts, briefFields, nameText } from '../read/action-lines.js';
 import type { Changes } from './changes.js';
 import type { ActionList, ShownAction } from './page/api.js';
 import type { Query } from './page/query.js';
@@ -66,7 +66,9 @@ export async function listActions(
         revision: change.first,
         effect: change.effect === 'deleting' ? 'deleted' : change.effect,
         name: nameText(change.key, change.object, query.namespace || undefined),
-        fields: briefFields(change, change.object),
+        fields: [briefFields(change, change.object), ...actionFacts(change)]
+          .filter(Boolean)
+          .join(', '),
       })),
       moreChanges: Math.max(0, shown.length - SHOWN.changes),
       isTakenBack,

@@ -16,9 +16,12 @@ it('the debugging guide explains the recorded failover', async () => {
   await followGuide(RECORDING);
 });
 
-it.each(['--fields', '--prefix --fields'])('history %s tells the same story', async (flags) => {
-  expect(await screen(History, KEY, ...flags.split(' '), ...FROM)).toMatch(STORY);
-});
+it.each(['--fields', '--prefix --fields', '--prefix'])(
+  'history %s tells the same story',
+  async (flags) => {
+    expect(await screen(History, KEY, ...flags.split(' '), ...FROM)).toMatch(STORY);
+  },
+);
 
 it('the web UI tells the same story', async () => {
   const ui = await uiForTest(...FROM);

@@ -323,6 +323,7 @@ export class ActionGrouper {
       this.#keptCount += Number(this.#actions.has(action));
     } else {
       known.last = summary.revision;
+      known.facts &&= summary.facts;
       if (observed.phase !== undefined || summary.action === 'deleted')
         known.effect = effectOf(observed);
     }
@@ -495,6 +496,7 @@ function changeOf(observed: ObservedChange, keepsFields: boolean): ActionChange 
     // A text that was cut out of a value would keep the whole value in memory.
     fields: structuredClone(fields),
     moreFields: summary.moreFields + all.length - fields.length,
+    facts: keepsFields ? summary.facts : undefined,
   };
 }
 

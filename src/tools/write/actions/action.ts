@@ -14,6 +14,8 @@ import type { RevisionRun } from '../touched-keys.js';
 
 /** What an action has done to one key, in one revision or in several. */
 export interface ActionChange extends Pick<ChangeSummary, 'key' | 'fields' | 'moreFields'> {
+  /** Those of its last change. Like the fields, they are kept only for an action's first keys. */
+  facts: ChangeSummary['facts'] | undefined;
   /** Undefined for a plain key. */
   readonly object: ObjectName | undefined;
   /** `deleting`: the object is marked for deletion, and waits for its finalizers. */
