@@ -1,12 +1,15 @@
 import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { firstIndex } from '../../base/sorted-keys.js';
 import { ToolError } from '../../base/tool-error.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { objectNameOfKey } from '../../tools/decoding/object-name.js';
 import { routineOfKey } from '../../tools/decoding/routine-changes.js';
 import { describeChange } from '../../tools/read/describe-change.js';
 import { HistoryReader } from '../../tools/read/history.js';
 import { knownKey } from '../../tools/sources/gaps.js';
 import { type KeyChange, keyHistory } from '../../tools/sources/key-history.js';
 import { keyAt, prefixRange } from '../../tools/sources/source.js';
+import { type Obstacle, standingOf } from '../../tools/write/actions/taken-back.js';
 import { factWords } from '../output/fact-words.js';
 import type { IndexedChange } from './indexed-change.js';
 import type { Change, ChangeDetail, ChangeList, KeyHistory } from './page/api.js';
@@ -250,8 +253,25 @@ export class Changes {
               command: undefined,
               text: 'What was there before is compacted. A backup may have it.',
             }
-          : this.#takeBack.ofChange(description),
+          : this.#takeBack.ofChange(description, await this.#obstacleTo(description, previous)),
     };
+  }
+
+  async #obstacleTo(
+    { key: text, revision, action, gap }: Description,
+    previous: KeyValue | undefined,
+  ): Promise<Obstacle | undefined> {
+    const { keys: source, decoding } = this.#source;
+    const key = keyBytes(text);
+    const change = {
+      key,
+      first: gap?.from ?? revision,
+      last: gap?.to ?? revision,
+      effect: action,
+      object: objectNameOfKey(key),
+      earlierLease: previous?.lease ?? 0n,
+    };
+    return (await standingOf([change], { source, decoding })).obstacle;
   }
 
   /** Lists the newest changes of a key, also those from before a deletion. */

@@ -24,7 +24,11 @@ export function noTakeBack(obstacle: Obstacle): TakeBack {
 
 /** The commands that take changes back. */
 export interface TakeBackCommands {
-  ofChange(change: Pick<Change, 'key' | 'revision' | 'action' | 'gap'>): TakeBack;
+  /** @param obstacle why `revert` would refuse it */
+  ofChange(
+    change: Pick<Change, 'key' | 'revision' | 'action' | 'gap'>,
+    obstacle?: Obstacle,
+  ): TakeBack;
   ofAction(runs: readonly RevisionRun[]): TakeBack;
   /** Takes back all changes of a prefix in a span. Undefined if no single command can do that. */
   ofSpan(prefix: KeyText, span: Span, namespace?: string): TakeBack | undefined;
@@ -61,7 +65,8 @@ export function inCluster(target: Target, sources: readonly string[]): TakeBackC
     ...(target.timelineFlags?.() ?? []),
   ];
   return {
-    ofChange({ key, revision, gap }) {
+    ofChange({ key, revision, gap }, obstacle) {
+      if (obstacle !== undefined) return noTakeBack(obstacle);
       const [, ...words] = revertWords([revision], {
         key: keyBytes(key),
         connection: connection(),

@@ -158,6 +158,21 @@ describe('the command that takes a change back', () => {
     ]);
   });
 
+  it('is left out for a key that went with its lease, but not while the lease lives', async () => {
+    const { client, endpoints } = await startServer();
+    for (const ID of [1n, 2n]) {
+      await client.lease.grant({ ID, TTL: 3600 });
+      await client.kv.put({ key: `/leader${ID}`, value: 'pg1', lease: ID });
+    }
+    await client.lease.revoke(1n);
+    await client.delete('/leader2');
+    const ui = await uiForTest(endpoints);
+    const { takeBack } = await ui.ask('change', { key: '/leader1', rev: '4' });
+    expect(takeBack).toEqual({ text: 'No undo: the lease has ended.' });
+    await paste((await ui.ask('change', { key: '/leader2', rev: '5' })).takeBack.command);
+    expect(await client.list('/leader')).toMatchObject([{ lease: 2n }]);
+  });
+
   it('takes back a span, in shells with and without the variable of the endpoints', async () => {
     const { put, del, client, endpoints } = await startServer();
     for (const key of ['/app/a', '/app/b', '/other']) await put(key, 'before');
