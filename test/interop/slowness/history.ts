@@ -4,7 +4,7 @@ import { type Prometheus, startPrometheus } from '../../support/prometheus.js';
 import type { Site } from '../outages/site.js';
 
 /** The successful scrapes of one member. */
-export interface MemberHistory {
+interface MemberHistory {
   readonly times: readonly number[];
   /** By the key on a page of `/metrics`: a value or null for each time, or one value for all. */
   readonly values: Readonly<Record<string, number | readonly (number | null)[]>>;
