@@ -300,7 +300,7 @@ export const INCIDENTS: readonly Scenario[] = [
     causes: ['slow-maintenance'],
     prepare: (stage) =>
       times(3, async () => {
-        for (let round = 0; round < 600; round++) await stage.fill('/churn/', 2000, 100);
+        for (let round = 0; round < 600; round++) await stage.fill('/churn/', 2000, 1);
       }),
     happen: compactInSteps,
   }),
