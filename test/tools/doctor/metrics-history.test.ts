@@ -205,6 +205,15 @@ describe('metrics that are scraped once a minute', () => {
     expect(titlesOf(factsOf(behave))).toEqual([expect.stringContaining('does not show why')]);
   });
 
+  it.each([
+    ['the others serve', {}, 'cp3 fell behind'],
+    ['the others are slow too', SLOW, 'does not show why'],
+  ])('of a follower that gets few entries while %s', (_, others, title) => {
+    const behind = { ...SLOW, committedIndex: 9, appliedIndex: 9 };
+    const facts = factsOf((minute, name) => minute > 330 && (name === 'cp3' ? behind : others));
+    expect(titlesOf(facts)).toEqual([expect.stringContaining(title)]);
+  });
+
   it('show brief spikes at each compaction, and their schedule', () => {
     const spike = { slowRequests: 15, compactionPauseMillis: 60 };
     const report = reportOf(factsOf((minute) => minute % 5 === 1 && spike));

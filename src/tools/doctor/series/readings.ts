@@ -39,6 +39,7 @@ export const READINGS = {
   sentBytes: counter('etcd_network_client_grpc_sent_bytes_total'),
   receivedBytes: counter('etcd_network_client_grpc_received_bytes_total'),
   watchers: gauge('etcd_debugging_mvcc_watcher_total'),
+  slowWatchers: gauge('etcd_debugging_mvcc_slow_watcher_total'),
   events: counter('etcd_debugging_mvcc_events_total'),
   expiredLeases: counter('etcd_debugging_server_lease_expired_total'),
   puts: counter('etcd_mvcc_put_total'),

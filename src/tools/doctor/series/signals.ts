@@ -70,6 +70,7 @@ export const SIGNALS = {
   listedBytes: load('sent in slow lists/s', 'bytes', 1e6, rate('listedBytes')),
   receivedBytes: load('received from clients/s', 'bytes', 500_000, rate('receivedBytes')),
   watchers: load('watchers', 'number', 1000, highest('watchers')),
+  slowWatchers: load('watchers catching up', 'number', 0.5, (span) => span.mean('slowWatchers')),
   events: load('watch events/s', 'number', 1000, (span) =>
     either(span.rate('events'), span.rate('watchMessages')),
   ),

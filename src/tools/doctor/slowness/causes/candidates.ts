@@ -22,6 +22,7 @@ export function unexplained(scene: Scene): Cause {
     'a lack of CPU',
     ...(isAlone || (hasFastLinks && !hasTimeouts) ? [] : ['the network between the members']),
     ...(witnesses.every((each) => wasIdle(scene, each)) ? [] : ["the clients' load"]),
+    ...(witnesses.some(({ during }) => during.slowWatchers >= SIGNALS.slowWatchers.floor) ? ['watchers that replay a long history'] : []),
     ...suspectRequests(scene, all),
   ];
   const requestMillis = measureOf(all, 'read').total + measureOf(all, 'write').total;
@@ -74,9 +75,13 @@ function clues(scene: Scene, { name, tally }: Witness): string[] {
 }
 
 /** Asks only for a source that the user has not given. */
-function decidingStep({ facts, witnesses, isAlone }: Scene): string {
+function decidingStep(scene: Scene): string {
+  const { facts, witnesses, isAlone } = scene;
   if (facts.slowness === undefined && facts.logs === undefined) {
     return "Add every member's server log with --log: it has the slow requests themselves, with their keys and clients";
+  }
+  if (witnesses.some((each) => wasBusy(scene, each))) {
+    return 'The process was at work, so find out what its clients began to do at that time';
   }
   if (witnesses.some(({ source }) => source === 'history' || source === 'sample')) {
     return "Look at the CPU use, throttling and memory pressure of the members' machines at that time";

@@ -1,5 +1,6 @@
 /** Finds links between the members that were slow or broken, and members that fell behind. */
 
+import { slowSecondsIn } from '../symptoms.js';
 import { CHANGE_FACTOR } from '../../series/baseline.js';
 import { either, SIGNALS } from '../../series/signals.js';
 import type { Step } from '../../verdict.js';
@@ -11,6 +12,9 @@ import {
   type Explanation,
   isExplained,
   MAJOR_SHARE,
+  MINOR_SHARE,
+  measuredShare,
+  type Scene,
   type Witness,
   wasBusy,
   wasIdle,
@@ -39,7 +43,7 @@ export const slowNetwork: Detector = (scene, found) => {
   // etcd times a request to its peer, which is also slow if either process is busy or paused.
   const isDistorted =
     witnesses.some(
-      (each) => wasBusy(scene, each) || each.during.lateHeartbeats >= SIGNALS.lateHeartbeats.floor,
+      (each) => wasBusy(scene, each) || hadLateHeartbeats(each),
     ) || found.some(({ id }) => id === 'member-paused');
   const links = witnesses.map(linksOf).filter(({ witness, seconds }) => {
     const usual = witness.before.roundTrip;
@@ -117,6 +121,7 @@ export const laggingMember: Detector = (scene, found) =>
     const entries = span.highest('unreceivedEntries');
     // The last entries of a leader that stands still reach nobody. Those are no second's worth.
     const perSecond = scene.witnesses.map((each) => either(each.span.rate('committedIndex'), 0));
+    if (!haveOthersServed(scene, witness)) return [];
     if (!(entries > Math.max(...perSecond)) || isExplained(witness, found) || !hadFastDisk(witness))
       return [];
     return [
@@ -137,3 +142,16 @@ export const laggingMember: Detector = (scene, found) =>
       },
     ];
   });
+
+/** A leader in trouble leaves its followers behind too. Then the clients of all members wait. */
+function haveOthersServed(scene: Scene, witness: Witness): boolean {
+  const others = scene.witnesses.filter((each) => each !== witness);
+  return (
+    !others.some(hadLateHeartbeats) &&
+    others.some((each) => each.source !== undefined && measuredShare(scene, each, slowSecondsIn(each.span)) < MINOR_SHARE)
+  );
+}
+
+function hadLateHeartbeats({ during }: Witness): boolean {
+  return during.lateHeartbeats >= SIGNALS.lateHeartbeats.floor;
+}
