@@ -3,7 +3,6 @@
 import { writeFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
-import { gzipSync } from 'node:zlib';
 import { hashSync } from '@node-rs/bcrypt';
 import { expect, it, onTestFinished } from 'vitest';
 import { startEtcd } from '../../../src/testing.js';
@@ -79,10 +78,6 @@ it.each<[string, (response: ServerResponse) => unknown]>([
   ["not that of Prometheus' API", (to) => to.end('<html>')],
   ["not that of Prometheus' API", (to) => to.end('{"data":{"result":[null]}}')],
   ['exceeds 16 MB', (to) => to.end(Buffer.alloc(17e6))],
-  [
-    'exceeds 16 MB',
-    (to) => to.setHeader('content-encoding', 'gzip').end(gzipSync(Buffer.alloc(17e6))),
-  ],
 ])('a useless answer is an incomplete examination: %s', async (text, answer) => {
   const { url, seen } = await serve(answer);
   const result = await doctor([`--prometheus=${url}`], { ETCDKIT_PROMETHEUS_TOKEN: SECRET });

@@ -22,6 +22,8 @@ export interface Target {
   readonly isScraped?: (minute: number) => boolean;
   readonly restartMinute?: number;
   readonly offsetMillis?: number;
+  /** Takes the place of a minute between the scrapes. */
+  readonly intervalMillis?: number;
   readonly dropped?: RegExp;
   readonly more?: (minute: number) => Record<string, number>;
 }
@@ -47,7 +49,10 @@ export function scrapesOf(target: Target): Scrape[] {
       process_start_time_seconds: START / 1000 + 60 * started,
       ...target.more?.(minute),
     }).filter(([key]) => !target.dropped?.test(key));
-    return { time: START + 60_000 * minute + offsetMillis, samples: Object.fromEntries(samples) };
+    return {
+      time: START + (target.intervalMillis ?? 60_000) * minute + offsetMillis,
+      samples: Object.fromEntries(samples),
+    };
   });
 }
 

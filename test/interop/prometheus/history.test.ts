@@ -57,6 +57,7 @@ const TARGETS: Target[] = [
     { labels: 'job="store",instance="c"', isScraped: late, restartMinute: 20 },
   ),
   ...pair('bare', BARE, BARE),
+  ...[...'abcd'].map((id) => ({ labels: `case="dense",instance="${id}"`, id, intervalMillis: 50 })),
   ...pair('absent', {}),
   ...pair('ended', {}, { isScraped: early }),
   ...pair('begun', {}, { isScraped: late }),
@@ -127,6 +128,18 @@ describe('with stored series', () => {
     expect(omissions).toEqual([expect.stringContaining(text)]);
     expect(stdout).toContain(text);
     expect(exitCode).toBe(code);
+  });
+
+  it('keeps the rates if the scrapes are too many to ask for their times', async () => {
+    const { history } = await ask('dense', [
+      '--since=2025-01-01T00:00:07Z',
+      '--until=2025-01-01T00:00:09Z',
+    ]);
+    const { times = [], readings = {} } = history?.members[0] ?? {};
+    const rises = (values: readonly (number | null)[] = []) =>
+      new Set(values.slice(1).map((value, at) => Number(value) - Number(values[at])));
+    expect(times.filter((time) => time % 350 !== 0)).toEqual([]);
+    expect([rises(times), rises(readings.reads)]).toEqual([new Set([350]), new Set([35])]);
   });
 
   it('a retention that is shorter than the default period is a remark', async () => {

@@ -1,8 +1,6 @@
 /** Asks Prometheus' HTTP API. No text that leaves this file has a credential. */
 
-import { gunzipSync } from 'node:zlib';
 import { errorMessage } from '../../../base/errors.js';
-import { isErrno } from '../../../base/platform/errno.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { Environment } from '../../../client/proxy.js';
@@ -69,7 +67,8 @@ export class PrometheusApi {
   readonly warnings = new Set<string>();
   readonly #access: PrometheusAccess;
   readonly #send: HttpTransport;
-  readonly #headers: Record<string, string> = { 'accept-encoding': 'gzip' };
+  /** They ask for no compression, which would add half to the work of Prometheus. */
+  readonly #headers: Record<string, string> = {};
   readonly #secrets: string[] = [];
 
   constructor(access: PrometheusAccess) {
@@ -155,7 +154,7 @@ export class PrometheusApi {
   }
 }
 
-async function bodyOf({ body, headers }: HttpResponse): Promise<string> {
+async function bodyOf({ body }: HttpResponse): Promise<string> {
   const tooLarge = `the reply exceeds ${MAX_REPLY_BYTES / 1e6} MB; narrow it with --prometheus-selector`;
   const chunks: Buffer[] = [];
   let size = 0;
@@ -164,13 +163,7 @@ async function bodyOf({ body, headers }: HttpResponse): Promise<string> {
     if (size > MAX_REPLY_BYTES) throw new Error(tooLarge);
     chunks.push(chunk);
   }
-  const bytes = Buffer.concat(chunks);
-  if (headers['content-encoding'] !== 'gzip') return bytes.toString();
-  try {
-    return gunzipSync(bytes, { maxOutputLength: MAX_REPLY_BYTES }).toString();
-  } catch (error) {
-    throw isErrno(error, 'ERR_BUFFER_TOO_LARGE') ? new Error(tooLarge) : error;
-  }
+  return Buffer.concat(chunks).toString();
 }
 
 function isRow(row: Partial<WrittenRow> | null): row is WrittenRow {
