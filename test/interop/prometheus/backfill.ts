@@ -10,7 +10,7 @@ import type { Scrape } from '../../../src/tools/doctor/series/series.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 
-export const START = Date.parse('2025-01-01T00:00:00Z');
+const START = Date.parse('2025-01-01T00:00:00Z');
 const MINUTES = 40;
 export const PERIOD = ['--since=2025-01-01T00:05:00Z', '--until=2025-01-01T00:40:00Z'];
 
