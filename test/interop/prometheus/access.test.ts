@@ -87,6 +87,12 @@ it.each<[string, (response: ServerResponse) => unknown]>([
   expect([result.exitCode, seen]).toEqual([1, [`Bearer ${SECRET}`]]);
 });
 
+it.each(['--promethus', '-prometheus'])('the error about %s has no password', async (flag) => {
+  const { stderr } = await runLine('etcdkit', ['doctor', `${flag}=http://ann:${SECRET}@127.0.0.1`]);
+  expect(`${stderr}`).toContain('***@');
+  expect(`${stderr}`).not.toContain(SECRET);
+});
+
 it('gives up on a reply that does not end', async () => {
   const { url } = await serve((response) => response.write('{'));
   const { stdout } = await doctor([`--prometheus=${url}`, '--command-timeout=100ms']);

@@ -14,6 +14,7 @@ import {
 } from '../../../base/flags/declaration.js';
 import { FlagSet, type NamedFlag } from '../../../base/flags/flag-set.js';
 import { quoteGo } from '../../../base/go-format.js';
+import { withoutLogins } from '../../../base/platform/process/command-line.js';
 
 /** The command line cannot be parsed. The message matches Go's flag parser (pflag or flag). */
 export class ParseError extends Error {
@@ -106,7 +107,7 @@ class Parser {
   #long(word: string): void {
     const body = word.slice(2);
     if (body.startsWith('-') || body.startsWith('=')) {
-      throw new ParseError(`bad flag syntax: ${word}`);
+      throw new ParseError(`bad flag syntax: ${withoutLogins(word)}`);
     }
     const equals = body.indexOf('=');
     const name = equals < 0 ? body : body.slice(0, equals);
@@ -143,7 +144,9 @@ class Parser {
       const letter = group.charAt(0);
       const named = this.#flags.findShort(letter);
       if (named === undefined) {
-        throw new ParseError(`unknown shorthand flag: ${quoteLetter(letter)} in -${group}`);
+        throw new ParseError(
+          `unknown shorthand flag: ${quoteLetter(letter)} in -${withoutLogins(group)}`,
+        );
       }
       if (group.length > 2 && group[1] === '=') {
         this.#assign(named, group.slice(2));
