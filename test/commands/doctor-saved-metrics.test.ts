@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import Doctor from '../../src/commands/doctor.js';
 import { startEtcd } from '../../src/testing.js';
 import type { Facts } from '../../src/tools/doctor/facts.js';
-import { parseMetrics } from '../../src/tools/doctor/metrics.js';
+import { parseMetrics } from '../../src/tools/doctor/series/metrics.js';
 import { seriesOf } from '../../src/tools/doctor/series/series.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';

@@ -37,7 +37,9 @@ export function healthOfFacts(facts: Facts): Health {
     members: known.map((member) => memberOf(facts, member)),
     findings,
     notes: [
-      ...(isWell ? reportText(facts, []).trimEnd().split('\n') : [...pastOnly, ...notes]),
+      ...(isWell
+        ? reportText(facts, []).trimEnd().split('\n').filter(Boolean)
+        : [...pastOnly, ...notes]),
       ...remarks,
     ],
   };

@@ -87,7 +87,7 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof CONFIRM
   /** Reads a member's quota from its metrics. Returns undefined if they cannot be read. */
   async #quotaOf({ tls, flags }: Session, endpoint: string): Promise<number | undefined> {
     const { readMetrics } = await import('../../client/server-metrics.js');
-    const { parseMetrics, total } = await import('../../tools/doctor/metrics.js');
+    const { parseMetrics, total } = await import('../../tools/doctor/series/metrics.js');
     const source = { endpoint, path: '/metrics', tls, environment: this.terminal.environment };
     const text = await readMetrics(source, flags['command-timeout']).catch((error: unknown) => {
       this.terminal.error(`the quota is unknown, and is not checked: ${errorMessage(error)}\n`);

@@ -8,7 +8,7 @@ import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';
 import type { CertificateFault } from '../../protocol/tls/x509/verify-certificate.js';
 import type { DirectoryPlace } from '../replay/examination/directory-place.js';
 import type { LogFacts, LogIntake } from './log-facts.js';
-import type { MetricsWindow } from './metrics.js';
+import type { MetricsWindow } from './series/metrics.js';
 import type { MemberSeries, MetricsHistory } from './series/series.js';
 import type { LatencyProbes, SlownessFacts, TimeRange } from './slowness-facts.js';
 import type { SettingsFacts } from './start-facts.js';

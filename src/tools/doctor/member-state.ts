@@ -5,7 +5,7 @@
 
 import { SILENCE } from '../../client/diagnosis.js';
 import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from './facts.js';
-import { total } from './metrics.js';
+import { total } from './series/metrics.js';
 
 /** Returns the name of a member, or its id if it has never started. */
 export function nameOf({ name, id }: Pick<MemberFacts, 'name' | 'id'>): string {

@@ -15,8 +15,6 @@ import { coverageGaps, coverageJson, coverageText } from './log-coverage.js';
 import { answering, isReplaced, nameOf } from './member-state.js';
 import { platformOf } from './platform.js';
 import { startStep } from './settings-advice.js';
-import { durationText, namesText } from './slowness/causes/wording.js';
-import { measuredPeriodOf } from './slowness/lanes.js';
 import { withoutPrefixes } from './slowness-facts.js';
 import { subjectsOf } from './subjects.js';
 import type { Step, Verdict } from './verdict.js';
@@ -54,11 +52,7 @@ export function reportText(
       ? [
           ...(incidents?.headline
             ? []
-            : [
-                ...healthyClusterLines(facts),
-                ...healthyMetricsLines(facts),
-                ...healthyLogLines(facts),
-              ]),
+            : [...healthyClusterLines(facts), ...healthyLogLines(facts)]),
           ...facts.directories.flatMap((directory) => healthyDirectoryLines(facts, directory)),
         ]
       : []),
@@ -147,24 +141,6 @@ function healthyClusterLines(facts: Facts): readonly Line[] {
       colour: 'green',
     },
   ];
-}
-
-/** Says what the metrics cover. They are searched for slowness and a full database only. */
-function healthyMetricsLines(facts: Facts): readonly Line[] {
-  const { history, savedMetrics = [] } = facts;
-  const { start, end } = measuredPeriodOf(facts);
-  const texts: string[] = [];
-  if (history !== undefined && start < end) {
-    texts.push(
-      `No incident found in ${durationText(end - start)} of metrics of ${namesText(history.members)}, read every ${durationText(history.stepMillis)}.`,
-    );
-  }
-  if (savedMetrics.length > 0) {
-    texts.push(
-      `No slowness found in the saved metrics of ${namesText(savedMetrics)}. They are totals, in which a short incident does not show.`,
-    );
-  }
-  return texts.map((text) => ({ text, colour: 'green' }));
 }
 
 /** Says what the server logs cover, if they are all that was examined. */

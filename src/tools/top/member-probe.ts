@@ -8,7 +8,7 @@ import { MetricsTimeoutError } from '../../client/server-metrics.js';
 import { isUnanswered } from '../../client/unanswered.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { StatusResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { memberIdOf, parseMetrics, total } from '../doctor/metrics.js';
+import { memberIdOf, parseMetrics, total } from '../doctor/series/metrics.js';
 import type { MemberFigures, MemberState } from './cluster-state.js';
 import { quantileBetween, ratePerSecond, type TimedSamples } from './rates.js';
 

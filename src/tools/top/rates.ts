@@ -4,7 +4,7 @@
  * readings.
  */
 
-import { type Samples, total } from '../doctor/metrics.js';
+import { type Samples, total } from '../doctor/series/metrics.js';
 
 /** The samples of a server's `/metrics`, and when they were read. */
 export interface TimedSamples {

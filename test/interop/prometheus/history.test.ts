@@ -2,8 +2,8 @@
 
 import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { parseMetrics } from '../../../src/tools/doctor/metrics.js';
 import { MAX_QUERIES } from '../../../src/tools/doctor/prometheus/history.js';
+import { parseMetrics } from '../../../src/tools/doctor/series/metrics.js';
 import { seriesOf } from '../../../src/tools/doctor/series/series.js';
 import { serveHttp } from '../../support/http-server.js';
 import { PATIENT_COMMAND } from '../../support/patience.js';

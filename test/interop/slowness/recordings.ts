@@ -3,7 +3,7 @@ import { homedir, hostname } from 'node:os';
 import { join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import type { Facts } from '../../../src/tools/doctor/facts.js';
-import { totalWhere } from '../../../src/tools/doctor/metrics.js';
+import { totalWhere } from '../../../src/tools/doctor/series/metrics.js';
 import { READINGS } from '../../../src/tools/doctor/series/readings.js';
 import type { Scrape } from '../../../src/tools/doctor/series/series.js';
 import { fixturePath } from '../../support/fixtures.js';

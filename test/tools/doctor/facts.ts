@@ -4,7 +4,7 @@ import type {
   MemberFacts,
   ServerFacts,
 } from '../../../src/tools/doctor/facts.js';
-import type { Samples } from '../../../src/tools/doctor/metrics.js';
+import type { Samples } from '../../../src/tools/doctor/series/metrics.js';
 
 /** Metrics of an idle etcd with the default quota. */
 const IDLE: Samples = {

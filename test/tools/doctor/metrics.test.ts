@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { labelOf, parseMetrics, total } from '../../../src/tools/doctor/metrics.js';
+import { labelOf, parseMetrics, total } from '../../../src/tools/doctor/series/metrics.js';
 
 const SAMPLES = parseMetrics(`# TYPE calls counter
 calls{method="Range"} 1

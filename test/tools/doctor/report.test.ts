@@ -6,9 +6,9 @@ import {
   busiestClients,
   parseConnections,
 } from '../../../src/tools/doctor/collect/client-traffic.js';
-import { observations, parseMetrics, total } from '../../../src/tools/doctor/metrics.js';
 import { bundleJson, reportText } from '../../../src/tools/doctor/report.js';
 import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
+import { observations, parseMetrics, total } from '../../../src/tools/doctor/series/metrics.js';
 import { cluster, member, server, silentServer } from './facts.js';
 import { oneDirectory } from './fixtures/fixture.js';
 

@@ -3,7 +3,7 @@ import {
   leaderlessStatus,
   membersIn,
 } from '../../../src/tools/doctor/collect/status-from-metrics.js';
-import { parseMetrics } from '../../../src/tools/doctor/metrics.js';
+import { parseMetrics } from '../../../src/tools/doctor/series/metrics.js';
 
 const METRICS = `etcd_server_id{server_id="a1"} 1
 etcd_server_version{server_version="3.7.1"} 1

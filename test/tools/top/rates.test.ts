@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseMetrics } from '../../../src/tools/doctor/metrics.js';
+import { parseMetrics } from '../../../src/tools/doctor/series/metrics.js';
 import { quantileBetween, ratePerSecond } from '../../../src/tools/top/rates.js';
 
 const OLDER = {

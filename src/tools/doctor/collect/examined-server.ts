@@ -37,7 +37,7 @@ import type {
   ServerStatus,
 } from '../facts.js';
 import { isSilent } from '../member-state.js';
-import { memberIdOf, parseMetrics, type Samples } from '../metrics.js';
+import { memberIdOf, parseMetrics, type Samples } from '../series/metrics.js';
 import { clientGroups } from './client-groups.js';
 import { localPort } from './client-traffic.js';
 import type { PortSurvey } from './port-survey.js';

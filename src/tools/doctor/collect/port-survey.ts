@@ -24,7 +24,7 @@ import {
   verifyCertificate,
 } from '../../../protocol/tls/x509/verify-certificate.js';
 import type { CertificateFlaw, MemberFacts, PortFacts } from '../facts.js';
-import { memberIdOf, parseMetrics, total } from '../metrics.js';
+import { memberIdOf, parseMetrics, total } from '../series/metrics.js';
 import { isWildcard, urlParts, urlText } from '../urls.js';
 import type { PeerIdentity } from './settings/examine-settings.js';
 

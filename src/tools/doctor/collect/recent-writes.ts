@@ -7,7 +7,7 @@ import { plainText, shownKey } from '../../../base/shown-key.js';
 import { type ChangeSummary, describeChange } from '../../read/describe-change.js';
 import type { ClusterSource } from '../../sources/cluster-source.js';
 import { ALL_KEYS, type SourceChange } from '../../sources/source.js';
-import { type MetricsWindow, total } from '../metrics.js';
+import { type MetricsWindow, total } from '../series/metrics.js';
 import type { HotKey, RecentWrites } from '../write-facts.js';
 
 /** Bounds of the sample, so that it puts little load on the member. */

@@ -1,12 +1,10 @@
 /** Joins saved pages of `/metrics` by member. */
 
 import { basename } from 'node:path';
-import { READING_NAMES, READINGS, type Reading } from '../series/readings.js';
+import { ESSENTIAL_READINGS, READINGS } from '../series/readings.js';
 import type { MemberSeries } from '../series/series.js';
+import { readingsOf } from '../series/series.js';
 import type { Omissions } from './omissions.js';
-
-/** Without these, metrics cannot show that a member was well. */
-export const ESSENTIAL_READINGS: readonly Reading[] = ['slowRequests', 'fsyncs', 'fsyncSeconds'];
 
 /** @param areAll whether the pages are all that is examined */
 export function savedMetricsOf(
@@ -49,17 +47,4 @@ function joined(pages: readonly MemberSeries[]): MemberSeries {
   const readings = readingsOf(kept, (page, reading) => page.readings[reading]?.[0]);
   const { name = '', memberId } = kept.at(-1) ?? {};
   return { name, memberId, times: kept.map(timeOf), readings };
-}
-
-/** Returns the readings that have a value at any of some points. */
-export function readingsOf<Point>(
-  points: readonly Point[],
-  valueAt: (point: Point, reading: Reading) => number | null | undefined,
-): MemberSeries['readings'] {
-  const readings: Partial<Record<Reading, (number | null)[]>> = {};
-  for (const reading of READING_NAMES) {
-    const values = points.map((point) => valueAt(point, reading) ?? null);
-    if (values.some((value) => value !== null)) readings[reading] = values;
-  }
-  return readings;
 }

@@ -4,7 +4,7 @@
  */
 
 import type { MemberFacts, ServerStatus } from '../facts.js';
-import { labelOf, memberIdOf, type Samples, total } from '../metrics.js';
+import { labelOf, memberIdOf, type Samples, total } from '../series/metrics.js';
 
 /**
  * Derives the status of a leaderless member from its metrics. Returns undefined if the member has a

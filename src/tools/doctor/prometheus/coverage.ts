@@ -1,12 +1,11 @@
 /** Says what the series from Prometheus leave out, because a partial history is not health. */
 
 import { counted } from '../../../base/counted.js';
-import { ESSENTIAL_READINGS } from '../collect/saved-metrics.js';
 import { timeText } from '../log-state.js';
-import { READING_NAMES, READINGS } from '../series/readings.js';
+import { ESSENTIAL_READINGS, READING_NAMES, READINGS } from '../series/readings.js';
 import type { MemberSeries, MetricsHistory } from '../series/series.js';
 import type { PrometheusApi } from './api.js';
-import { PEERS, type Track, targetOf } from './discovery.js';
+import { type Feed, PEERS, targetOf } from './discovery.js';
 
 /** A restart of a member, its machine or Prometheus takes less. */
 const BRIEF_GAP_MILLIS = 5 * 60_000;
@@ -28,7 +27,7 @@ export function briefMillis({ start, end, stepMillis }: MetricsHistory): number 
 export async function readFinalPeers(
   api: PrometheusApi,
   history: MetricsHistory,
-  tracks: readonly Track[],
+  feeds: readonly Feed[],
   scope: readonly string[],
 ): Promise<ReadonlySet<string> | undefined> {
   const recent = `{${scope}}[${Math.ceil(briefMillis(history) / 1000)}s]`;
@@ -37,7 +36,7 @@ export async function readFinalPeers(
     `increase(etcd_network_peer_sent_failures_total${recent}) unless ignoring(To,Local,Remote) ${PEERS[0]}{${scope}}`,
   ];
   const all = await api.at(history.end, parts.join(' or '));
-  const rows = all.filter((row) => tracks.some(({ target }) => target === targetOf(row)));
+  const rows = all.filter((row) => feeds.some(({ target }) => target === targetOf(row)));
   if (!rows.some(({ labels }) => labels.Remote)) return undefined;
   return new Set(
     rows.flatMap(({ labels, values }) => (values[0] ? (labels.Remote ?? labels.To ?? []) : [])),
@@ -46,15 +45,15 @@ export async function readFinalPeers(
 
 export function omitUncovered(
   history: MetricsHistory,
-  tracks: readonly Track[],
+  feeds: readonly Feed[],
   finalPeers: ReadonlySet<string> | undefined,
   omit: OnOmission,
 ): void {
   const { start, end, members } = history;
   const brief = briefMillis(history);
   const knownSince = (id = '') =>
-    Math.min(...tracks.map(({ peers }) => peers.get(id) ?? Number.POSITIVE_INFINITY));
-  const named = tracks.flatMap(({ peers }) => [...peers.keys()]);
+    Math.min(...feeds.map(({ peers }) => peers.get(id) ?? Number.POSITIVE_INFINITY));
+  const named = feeds.flatMap(({ peers }) => [...peers.keys()]);
   for (const id of new Set([...named, ...(finalPeers ?? [])])) {
     if (members.some(({ memberId }) => memberId === id)) continue;
     if (finalPeers?.has(id)) omit(`it has no series of the member ${id}`, true);

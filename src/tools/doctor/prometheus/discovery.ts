@@ -19,8 +19,8 @@ const MAX_MATCHER_CHARACTERS = 400;
 /** The start of a process is told by the member's clock, and a scrape by that of Prometheus. */
 const CLOCK_SLACK_SECONDS = 5;
 
-/** One member as one target shows it. A second job, a replica or a new pod makes another track. */
-export interface Track {
+/** One member as one target shows it. A second job, a replica or a new pod makes another feed. */
+export interface Feed {
   readonly labels: Labels;
   /** See {@link targetOf}. */
   readonly target: string;
@@ -46,17 +46,17 @@ export function targetOf({ labels }: Row): string {
 }
 
 /** Returns matchers that spare Prometheus the series of other programs, such as `process_*`. */
-export function scopeOf(series: readonly (Row | Track)[], selector: readonly string[]): string[] {
+export function scopeOf(series: readonly (Row | Feed)[], selector: readonly string[]): string[] {
   const matchers = ['job', 'instance'].map((name) => oneOf(name, labelValues(series, name)));
   return [...selector, ...matchers.filter(({ length }) => length <= MAX_MATCHER_CHARACTERS)];
 }
 
-/** Returns the tracks of each cluster. Makes five queries. */
+/** Returns the feeds of each cluster. Makes five queries. */
 export async function findClusters(
   api: PrometheusApi,
   grid: Grid,
   selector: readonly string[],
-): Promise<Track[][]> {
+): Promise<Feed[][]> {
   const ever = (metric: string) => `max_over_time(${metric}{${selector}}[${grid.step / 1000}s])`;
   const rows = await api.over(
     grid,
@@ -73,7 +73,7 @@ export async function findClusters(
   const scrapes = groupedBy(await api.at(grid.end, `timestamp(${HAS_LEADER}${scope})`), targetOf);
   const leads = await byTarget(`etcd_server_is_leader${scope}`);
   const siblings = groupedBy(servers, targetOf);
-  const tracks = servers.map((row): Track => {
+  const feeds = servers.map((row): Feed => {
     const target = targetOf(row);
     const ofPeers = peers.get(target) ?? [];
     const memberId = [row, ...(siblings.get(target) ?? []), ...ofPeers]
@@ -105,47 +105,47 @@ export async function findClusters(
       leadsAt: new Map(pointsOf(leads.get(target))),
     };
   });
-  return connected(tracks, seemOfOneCluster).flatMap(withoutRivals);
+  return connected(feeds, seemOfOneCluster).flatMap(withoutRivals);
 }
 
 function pointsOf([row]: readonly Row[] = []): (readonly [time: number, value: number])[] {
   return row?.times.map((time, at) => [time, row.values[at] ?? Number.NaN]) ?? [];
 }
 
-/** Returns the tracks of each member of a cluster. */
-export function byMember(cluster: readonly Track[]): Track[][] {
+/** Returns the feeds of each member of a cluster. */
+export function byMember(cluster: readonly Feed[]): Feed[][] {
   return connected(cluster, seemOneMember);
 }
 
-function seemOneMember(a: Track, b: Track): boolean {
+function seemOneMember(a: Feed, b: Feed): boolean {
   if (a.memberId && b.memberId) return a.memberId === b.memberId;
   const share = (name: string) => a.labels[name] !== undefined && a.labels[name] === b.labels[name];
   return share('instance') || (share('pod') && shareHome(a, b));
 }
 
-function shareHome(a: Track, b: Track): boolean {
+function shareHome(a: Feed, b: Feed): boolean {
   return HOME_LABELS.every((name) => a.labels[name] === b.labels[name]);
 }
 
-function seemOfOneCluster(a: Track, b: Track): boolean {
+function seemOfOneCluster(a: Feed, b: Feed): boolean {
   if (a.target === b.target || seemOneMember(a, b)) return true;
   if (a.peers.size + b.peers.size === 0) return shareHome(a, b);
   return a.peers.has(b.memberId ?? '') || b.peers.has(a.memberId ?? '');
 }
 
 /** Clusters with the same settings have the same ids. The coarsest label that can, parts them. */
-function withoutRivals(tracks: Track[]): Track[][] {
-  const isOne = (group: Track[]) => !group.some((a) => group.some((b) => areRivals(a, b)));
-  if (isOne(tracks)) return [tracks];
-  const partings = labelNames(tracks)
-    .map((name) => [...groupedBy(tracks, ({ labels }) => labels[name] ?? '').values()])
+function withoutRivals(feeds: Feed[]): Feed[][] {
+  const isOne = (group: Feed[]) => !group.some((a) => group.some((b) => areRivals(a, b)));
+  if (isOne(feeds)) return [feeds];
+  const partings = labelNames(feeds)
+    .map((name) => [...groupedBy(feeds, ({ labels }) => labels[name] ?? '').values()])
     .filter(({ length }) => length > 1)
     .sort((a, b) => a.length - b.length);
   return partings.find((each) => each.every(isOne)) ?? partings[0]?.flatMap(withoutRivals) ?? [];
 }
 
 /** A member is not two processes at once, and a cluster does not mostly have two leaders. */
-function areRivals(a: Track, b: Track): boolean {
+function areRivals(a: Feed, b: Feed): boolean {
   if (a.target === b.target) return false;
   if (!seemOneMember(a, b)) {
     if (a.peers.size + b.peers.size > 0) return false;
@@ -161,11 +161,11 @@ function areRivals(a: Track, b: Track): boolean {
   );
 }
 
-function connected(tracks: readonly Track[], areLinked: typeof areRivals): Track[][] {
-  let groups: Track[][] = [];
-  for (const track of tracks) {
-    const linked = groups.filter((group) => group.some((other) => areLinked(track, other)));
-    groups = [...groups.filter((group) => !linked.includes(group)), [...linked.flat(), track]];
+function connected(feeds: readonly Feed[], areLinked: typeof areRivals): Feed[][] {
+  let groups: Feed[][] = [];
+  for (const feed of feeds) {
+    const linked = groups.filter((group) => group.some((other) => areLinked(feed, other)));
+    groups = [...groups.filter((group) => !linked.includes(group)), [...linked.flat(), feed]];
   }
   return groups;
 }
@@ -180,18 +180,18 @@ function groupedBy<Item>(
 }
 
 /** Returns a name for each member: the latest value of a label in which they all differ. */
-export function namesOf(members: readonly (readonly Track[])[]): string[] {
-  const latest = members.map((tracks) =>
-    tracks.toSorted((a, b) => (b.times.at(-1) ?? 0) - (a.times.at(-1) ?? 0)),
+export function namesOf(members: readonly (readonly Feed[])[]): string[] {
+  const latest = members.map((feeds) =>
+    feeds.toSorted((a, b) => (b.times.at(-1) ?? 0) - (a.times.at(-1) ?? 0)),
   );
   const [pods = [], instances = []] = ['pod', 'instance'].map((name) =>
-    latest.map((tracks) => tracks.map(({ labels }) => labels[name]).find(Boolean)),
+    latest.map((feeds) => feeds.map(({ labels }) => labels[name]).find(Boolean)),
   );
-  return latest.map(([track], at) => {
+  return latest.map(([feed], at) => {
     const unique = [pods, instances].find(
       (names) => names[at] && names.indexOf(names[at]) === names.lastIndexOf(names[at]),
     );
     const place = pods[at] ?? instances[at] ?? 'member';
-    return unique?.[at] ?? `${place} (${track?.memberId ?? at + 1})`;
+    return unique?.[at] ?? `${place} (${feed?.memberId ?? at + 1})`;
   });
 }

@@ -12,11 +12,11 @@ import { type Grid, LOOKBACK_MILLIS, type PrometheusAccess, PrometheusApi } from
 import { briefMillis, type OnOmission, omitUncovered, readFinalPeers } from './coverage.js';
 import {
   byMember,
+  type Feed,
   findClusters,
   HAS_LEADER,
   namesOf,
   scopeOf,
-  type Track,
   targetOf,
 } from './discovery.js';
 import { readMembers } from './member-series.js';
@@ -86,13 +86,13 @@ async function readHistory(
       omit(`it has no series ${series} from ${timeText(start)} to ${timeText(end)}`, true);
       return undefined;
     }
-    const [tracks, ...others] = clusters.filter((cluster) => mayBeOf(facts, cluster));
-    if (tracks && others.length === 0) {
-      const selector = selectorOf(tracks, clusters, source);
-      return await readCluster(api, tracks, { ...coarse, start }, { ...source, selector }, omit);
+    const [feeds, ...others] = clusters.filter((cluster) => mayBeOf(facts, cluster));
+    if (feeds && others.length === 0) {
+      const selector = selectorOf(feeds, clusters, source);
+      return await readCluster(api, feeds, { ...coarse, start }, { ...source, selector }, omit);
     }
     omit(
-      tracks
+      feeds
         ? `it has ${clusters.length} clusters; choose one`
         : 'none of its clusters has a member that the other sources name',
       true,
@@ -108,7 +108,7 @@ async function readHistory(
   return undefined;
 }
 
-function mayBeOf({ members, logs = [] }: Facts, cluster: readonly Track[]): boolean {
+function mayBeOf({ members, logs = [] }: Facts, cluster: readonly Feed[]): boolean {
   const ids = [...members.map(({ id }) => id), ...logs.flatMap(({ memberId }) => memberId ?? [])];
   const own = cluster.flatMap(({ memberId, peers }) =>
     memberId ? [memberId, ...peers.keys()] : [],
@@ -116,15 +116,15 @@ function mayBeOf({ members, logs = [] }: Facts, cluster: readonly Track[]): bool
   return ids.length === 0 || own.length === 0 || ids.some((id) => own.includes(id));
 }
 
-function selectorOf(own: Track[], all: readonly Track[][], source: PrometheusSource): string[] {
+function selectorOf(own: Feed[], all: readonly Feed[][], source: PrometheusSource): string[] {
   return [...source.selector, ...matchersFor(own, all.filter((each) => each !== own).flat())];
 }
 
-function choicesOf(clusters: readonly Track[][], source: PrometheusSource): string[] {
-  const lines = clusters.slice(0, MAX_LISTED_CLUSTERS).map((tracks) => {
-    const matchers = selectorOf(tracks, clusters, source).join();
+function choicesOf(clusters: readonly Feed[][], source: PrometheusSource): string[] {
+  const lines = clusters.slice(0, MAX_LISTED_CLUSTERS).map((feeds) => {
+    const matchers = selectorOf(feeds, clusters, source).join();
     const flag = matchers === '' ? '' : `: --prometheus-selector=${shellWord(matchers)}`;
-    return `the cluster of ${namesOf(byMember(tracks)).sort().join(', ')}${flag}`;
+    return `the cluster of ${namesOf(byMember(feeds)).sort().join(', ')}${flag}`;
   });
   const more = clusters.length - lines.length;
   return [...lines.sort(), ...(more > 0 ? [`and ${more} more`] : [])];
@@ -133,20 +133,20 @@ function choicesOf(clusters: readonly Track[][], source: PrometheusSource): stri
 /** @param period has the step of the discovery */
 async function readCluster(
   api: PrometheusApi,
-  tracks: readonly Track[],
+  feeds: readonly Feed[],
   period: Grid,
   { selector, period: { since } }: PrometheusSource,
   omit: OnOmission,
 ): Promise<MetricsHistory> {
-  const scope = scopeOf(tracks, selector);
+  const scope = scopeOf(feeds, selector);
   // The points are spent on the time that has samples, which may be far shorter than the period.
-  const seen = [...new Set(tracks.flatMap(({ times }) => times))];
+  const seen = [...new Set(feeds.flatMap(({ times }) => times))];
   const from = Math.max(period.start, Math.min(...seen) - period.step) - BASELINE_MILLIS;
   // One more step, because caches in front of Prometheus round the times of a query down.
   const end = Math.min(period.end, Math.max(...seen) + period.step);
   const window = (2 * (period.step + LOOKBACK_MILLIS)) / 1000;
   const intervals = (await api.at(end, `${HAS_LEADER}{${scope}}[${window}s]`))
-    .filter((row) => tracks.some(({ target }) => target === targetOf(row)))
+    .filter((row) => feeds.some(({ target }) => target === targetOf(row)))
     .flatMap(({ times }) => usualInterval(times) ?? []);
   const shortest = Math.min(MINUTE_MILLIS, ...intervals);
   const step = shortest * Math.ceil((end - from) / MAX_POINTS / shortest);
@@ -155,7 +155,7 @@ async function readCluster(
   const members = await readMembers({
     api,
     grid: { start: rounded(from), end: rounded(Math.min(end + step, period.end)), step },
-    tracks,
+    feeds,
     scope,
     intervals: { shortest, longest: Math.max(shortest, ...intervals) },
     onFailure: (reason) => omit(reason, true),
@@ -172,7 +172,7 @@ async function readCluster(
   // Only a period that the user has chosen must be covered.
   if (first - period.start > briefMillis({ ...history, start: period.start }))
     omit(`its series begin only at ${timeText(first)}`, since !== undefined);
-  omitUncovered(history, tracks, await readFinalPeers(api, history, tracks, scope), omit);
+  omitUncovered(history, feeds, await readFinalPeers(api, history, feeds, scope), omit);
   return { ...history, members: members.filter(({ times }) => times.length > 0) };
 }
 

@@ -4,11 +4,11 @@
  */
 
 import { ToolError } from '../../../base/tool-error.js';
-import { readingsOf } from '../collect/saved-metrics.js';
 import { READING_NAMES, READINGS, type Reading } from '../series/readings.js';
 import type { MemberSeries, Series } from '../series/series.js';
+import { readingsOf } from '../series/series.js';
 import type { Grid, PrometheusApi, Row } from './api.js';
-import { byMember, HAS_LEADER, namesOf, SERVER_ID, type Track, targetOf } from './discovery.js';
+import { byMember, type Feed, HAS_LEADER, namesOf, SERVER_ID, targetOf } from './discovery.js';
 import { labelName, labelNames, oneOf } from './selector.js';
 
 /** Prometheus computes one reply while another is parsed. More would burden a shared server. */
@@ -26,9 +26,9 @@ const MAX_EXACT_SCRAPES = 250_000;
 export interface SeriesRequest {
   readonly api: PrometheusApi;
   readonly grid: Grid;
-  readonly tracks: readonly Track[];
+  readonly feeds: readonly Feed[];
   readonly scope: readonly string[];
-  /** The scrape intervals of the tracks, in ms. */
+  /** The scrape intervals of the feeds, in ms. */
   readonly intervals: { readonly shortest: number; readonly longest: number };
   readonly onFailure: (reason: string) => void;
 }
@@ -58,7 +58,7 @@ class Column {
 
 type Columns = Map<Reading, Column>;
 
-interface ReadTrack {
+interface ReadFeed {
   readonly columns: Columns;
   /** The times of its samples, as they were before and after the values were read. */
   readonly before: Column;
@@ -72,15 +72,15 @@ export async function readMembers(request: SeriesRequest): Promise<MemberSeries[
     await readValues(request),
     await readScrapeTimes(request),
   ];
-  const members = byMember(request.tracks);
+  const members = byMember(request.feeds);
   const names = namesOf(members);
-  const series = members.map((tracks, at) => {
-    const read = tracks.flatMap(({ target, serverId = '' }) => {
+  const series = members.map((feeds, at) => {
+    const read = feeds.flatMap(({ target, serverId = '' }) => {
       const [before, after] = [early, late].map((times) => times.get(target + serverId));
       const columns = values.get(target);
       return before && columns ? { columns, before, after } : [];
     });
-    const memberId = tracks.find((track) => track.memberId)?.memberId;
+    const memberId = feeds.find((feed) => feed.memberId)?.memberId;
     return { name: names[at] ?? '', memberId, ...joined(read, request) };
   });
   return series.sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -88,13 +88,13 @@ export async function readMembers(request: SeriesRequest): Promise<MemberSeries[
 
 /** `timestamp()` would be simpler, but its cost is quadratic in Prometheus 2.42: minutes for a week. */
 async function readScrapeTimes(request: SeriesRequest): Promise<Map<string, Column>> {
-  const { api, grid, scope, tracks, intervals } = request;
-  const metrics = new Set(tracks.map(({ serverId }) => (serverId ? SERVER_ID : HAS_LEADER)));
+  const { api, grid, scope, feeds, intervals } = request;
+  const metrics = new Set(feeds.map(({ serverId }) => (serverId ? SERVER_ID : HAS_LEADER)));
   const series = `{${[oneOf('__name__', [...metrics]), ...scope]}}`;
   const span = grid.end - grid.start;
   const recent = Math.min(grid.step, STALE_INTERVALS * intervals.longest);
   const rows =
-    (metrics.size * tracks.length * span) / intervals.shortest <= MAX_EXACT_SCRAPES
+    (metrics.size * feeds.length * span) / intervals.shortest <= MAX_EXACT_SCRAPES
       ? await api.at(grid.end, `${series}[${span}ms]`)
       : await api.over(grid, `count_over_time(${series}[${recent}ms])`);
   return new Map(
@@ -121,9 +121,9 @@ function latestScrapes({ labels, times: scrapes }: Row, grid: Grid): Column {
 
 /** Returns the columns of each target. The rows of other targets are dropped. */
 async function readValues(request: SeriesRequest): Promise<Map<string, Columns>> {
-  const { api, grid, tracks, scope, onFailure } = request;
-  const columns = new Map<string, Columns>(tracks.map(({ target }) => [target, new Map()]));
-  const kept = labelNames(tracks).map(labelName);
+  const { api, grid, feeds, scope, onFailure } = request;
+  const columns = new Map<string, Columns>(feeds.map(({ target }) => [target, new Map()]));
+  const kept = labelNames(feeds).map(labelName);
   const waiting = READING_NAMES.values();
   let failed = 0;
   const work = async (): Promise<void> => {
@@ -153,12 +153,12 @@ function hasValues(columns: Columns, number: number): boolean {
   return false;
 }
 
-/** Takes each point from the most complete track that was scraped then. */
-function joined(tracks: ReadTrack[], { grid, intervals }: SeriesRequest): Series {
-  tracks.sort((a, b) => b.columns.size - a.columns.size || b.before.count - a.before.count);
+/** Takes each point from the most complete feed that was scraped then. */
+function joined(feeds: ReadFeed[], { grid, intervals }: SeriesRequest): Series {
+  feeds.sort((a, b) => b.columns.size - a.columns.size || b.before.count - a.before.count);
   const points: { time: number; number: number; columns: Columns }[] = [];
   for (let number = 0; grid.start + number * grid.step <= grid.end; number++) {
-    const scrapes = tracks.flatMap(({ before, after, columns }) => {
+    const scrapes = feeds.flatMap(({ before, after, columns }) => {
       const time = before.at(number);
       // If a scrape arrived between the queries, the values may be of either.
       if (time === null || time !== after?.at(number)) return [];

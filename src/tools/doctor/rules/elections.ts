@@ -7,7 +7,7 @@ import { formatGoMillis } from '../../../base/go-format.js';
 import { commandLine } from '../advice.js';
 import type { Facts, ServerFacts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
-import { observations, total } from '../metrics.js';
+import { observations, total } from '../series/metrics.js';
 import type { Rule } from '../verdict.js';
 
 /**

@@ -8,7 +8,7 @@ import { counted } from '../../../base/counted.js';
 import { humanizeBytes } from '../../../base/go-format.js';
 import type { Facts } from '../facts.js';
 import { answering } from '../member-state.js';
-import { increase, type MetricsWindow, total } from '../metrics.js';
+import { increase, type MetricsWindow, total } from '../series/metrics.js';
 import type { LoggedMember } from '../slowness-facts.js';
 
 const MINUTE = 60_000;

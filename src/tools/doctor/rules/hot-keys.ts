@@ -7,7 +7,7 @@ import { humanizeBytes } from '../../../base/go-format.js';
 import { clusterCommand } from '../advice.js';
 import type { Facts } from '../facts.js';
 import { answering } from '../member-state.js';
-import { increase } from '../metrics.js';
+import { increase } from '../series/metrics.js';
 import type { Rule, Step } from '../verdict.js';
 import type { HotKey } from '../write-facts.js';
 

@@ -5,8 +5,8 @@
 
 import { clusterCommand } from '../advice.js';
 import { answering, serverName } from '../member-state.js';
-import { increase, type Samples, total } from '../metrics.js';
-import { sum } from '../slowness/causes/scene.js';
+import { increase, type Samples, total } from '../series/metrics.js';
+import { sum } from '../series/numbers.js';
 import { many } from '../slowness/causes/wording.js';
 import { incidentsOf } from '../slowness/incidents.js';
 import type { Rule, SymptomRule } from '../verdict.js';

@@ -8,9 +8,9 @@ import { counted } from '../../../base/counted.js';
 import { clusterCommand, commandLine, OTHER_FLAGS, startCommand } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { answering, isDown, isSilent, successorOf } from '../member-state.js';
-import { total } from '../metrics.js';
 import { platformOf } from '../platform.js';
 import { asOptional, procedure } from '../procedure.js';
+import { total } from '../series/metrics.js';
 import { startStep } from '../settings-advice.js';
 import {
   hasLeader,

@@ -10,7 +10,7 @@ import { formatGoMillis, humanizeBytes } from '../../../base/go-format.js';
 import { clusterCommand, commandLine } from '../advice.js';
 import type { CurrentKeys, Facts, ServerFacts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
-import { total } from '../metrics.js';
+import { total } from '../series/metrics.js';
 import type { Rule, Step } from '../verdict.js';
 import { dominantKey, historySteps, hotKeyTexts } from './hot-keys.js';
 

@@ -5,7 +5,7 @@
 
 import type { Facts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
-import { labelOf } from '../metrics.js';
+import { labelOf } from '../series/metrics.js';
 import { placeText, textOf } from '../settings.js';
 import { originOf, startStep } from '../settings-advice.js';
 import { othersText, type Subject, type SubjectRule } from '../subjects.js';

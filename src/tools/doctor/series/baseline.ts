@@ -1,5 +1,6 @@
 /** Finds what was usual before an incident. */
 
+import { median } from './numbers.js';
 import type { Series } from './series.js';
 import { type Values, valuesBy } from './signals.js';
 import { positionAt, Span } from './span.js';
@@ -35,9 +36,4 @@ export function periodAround(
 ): { readonly start: number; readonly end: number } {
   const margin = Math.max(end - start, MIN_MARGIN_MILLIS);
   return { start: start - margin, end: end + margin };
-}
-
-/** Returns the lower median; NaN of no numbers. */
-export function median(numbers: readonly number[]): number {
-  return numbers.toSorted((a, b) => a - b)[(numbers.length - 1) >> 1] ?? Number.NaN;
 }

@@ -92,3 +92,6 @@ export const READINGS = {
 export type Reading = keyof typeof READINGS;
 
 export const READING_NAMES = Object.keys(READINGS) as readonly Reading[];
+
+/** Without these, metrics cannot show that a member was well. */
+export const ESSENTIAL_READINGS: readonly Reading[] = ['slowRequests', 'fsyncs', 'fsyncSeconds'];

@@ -1,6 +1,6 @@
 /** The time series of a member, as plain data. Every source of measurements yields this form. */
 
-import { memberIdOf, type Samples, tailOf, totalWhere } from '../metrics.js';
+import { memberIdOf, type Samples, tailOf, totalWhere } from './metrics.js';
 import { FSYNCS, READING_NAMES, READINGS, type Reading } from './readings.js';
 
 export type Column =
@@ -45,13 +45,10 @@ export interface Scrape {
 
 /** Returns the series of some pages of one member's metrics, which are ordered by time. */
 export function seriesOf(name: string, scrapes: readonly Scrape[]): MemberSeries {
-  const readings: Partial<Record<Reading, (number | null)[]>> = {};
   const pages = scrapes.map(({ samples }) => withFsyncTotals(samples));
-  for (const reading of READING_NAMES) {
-    const { metric, labels } = READINGS[reading];
-    const values = pages.map((samples) => totalWhere(samples, metric, labels) ?? null);
-    if (values.some((value) => value !== null)) readings[reading] = values;
-  }
+  const readings = readingsOf(pages, (samples, reading) =>
+    totalWhere(samples, READINGS[reading].metric, READINGS[reading].labels),
+  );
   return {
     name,
     memberId: memberIdOf(scrapes.at(-1)?.samples ?? {}),
@@ -69,4 +66,17 @@ function withFsyncTotals(samples: Samples): Samples {
     [`${FSYNCS}_sum`]: tailOf(samples, FSYNCS, 0).seconds,
     ...samples,
   };
+}
+
+/** Returns the readings that have a value at any of some points. */
+export function readingsOf<Point>(
+  points: readonly Point[],
+  valueAt: (point: Point, reading: Reading) => number | null | undefined,
+): MemberSeries['readings'] {
+  const readings: Partial<Record<Reading, (number | null)[]>> = {};
+  for (const reading of READING_NAMES) {
+    const values = points.map((point) => valueAt(point, reading) ?? null);
+    if (values.some((value) => value !== null)) readings[reading] = values;
+  }
+  return readings;
 }

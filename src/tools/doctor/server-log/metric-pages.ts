@@ -1,7 +1,7 @@
 /** Picks the pages of etcd's `/metrics` out of the lines of a file, however they were pasted. */
 
 import { stripVTControlCharacters } from 'node:util';
-import { total } from '../metrics.js';
+import { total } from '../series/metrics.js';
 import { READINGS } from '../series/readings.js';
 import { type MemberSeries, seriesOf } from '../series/series.js';
 import type { Account } from './account.js';

@@ -3,8 +3,8 @@
 import { shownText } from '../../../base/shown-key.js';
 import type { Facts } from '../facts.js';
 import type { Incident, SignalChange } from '../incident.js';
+import { sum } from '../series/numbers.js';
 import { SIGNALS } from '../series/signals.js';
-import { sum } from './causes/scene.js';
 import { clockText, dayText, valueText } from './causes/wording.js';
 import { lanesOf } from './lanes.js';
 

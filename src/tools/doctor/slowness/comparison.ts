@@ -2,12 +2,12 @@
 
 import type { Comparison, SignalChange } from '../incident.js';
 import { CHANGE_FACTOR, periodAround, valuesBefore } from '../series/baseline.js';
+import { type Period, spanOf } from '../series/runs.js';
 import type { Series } from '../series/series.js';
 import { SIGNAL_IDS, SIGNALS, type SignalId, type Values, valuesBy } from '../series/signals.js';
 import { Span } from '../series/span.js';
 import type { Scene, Witness } from './causes/scene.js';
 import { groupBy } from './digest/timeline.js';
-import { type Period, spanOf } from './runs.js';
 
 const PLOTTED_POINTS = 60;
 /** The usual suspects. That they have not changed is worth saying. */

@@ -1,14 +1,15 @@
 /** Says what clients suffered during an incident, and what else happened meanwhile. */
 
 import { CHANGE_FACTOR } from '../series/baseline.js';
+import { sum } from '../series/numbers.js';
 import { either } from '../series/signals.js';
 import { Span } from '../series/span.js';
 import type { Tally } from '../slowness-facts.js';
-import { slowReadsOf } from './causes/probes.js';
-import { type Scene, sum, type Witness } from './causes/scene.js';
+import type { Scene, Witness } from './causes/scene.js';
 import { clockText, durationText, many, namesText, shapeText } from './causes/wording.js';
 import { byCost, longestRequestIn, measureOf, merged, requestsIn } from './digest/tally.js';
 import { groupBy } from './digest/timeline.js';
+import { slowReadsOf } from './evidence/probes.js';
 
 const MAX_NAMED_VICTIMS = 3;
 /** The longest that the kubelet waits before it starts a crashed container again. */

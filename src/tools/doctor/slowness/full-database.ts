@@ -4,13 +4,13 @@ import { humanizeBytes } from '../../../base/go-format.js';
 import type { Facts } from '../facts.js';
 import type { Cause, Incident } from '../incident.js';
 import { answering } from '../member-state.js';
+import { type Period, runsOf, spanOf } from '../series/runs.js';
 import { intervalsOf, Span } from '../series/span.js';
 import { type Scene, sceneOf } from './causes/scene.js';
 import { durationText, namesText } from './causes/wording.js';
 import { comparisonOf } from './comparison.js';
+import { type Track, tracksOf } from './evidence/tracks.js';
 import { reachesPresent } from './measured-periods.js';
-import { type Period, runsOf, spanOf } from './runs.js';
-import { type Track, tracksOf } from './tracks.js';
 
 /** etcd refuses a write that would exceed the quota, so the file may stay a little below it. */
 const FULL_SHARE = 0.9;

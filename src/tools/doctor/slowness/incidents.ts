@@ -2,24 +2,25 @@
 
 import type { Facts } from '../facts.js';
 import type { Incident } from '../incident.js';
+import { sum } from '../series/numbers.js';
+import { overlapOf, type Period, spanOf } from '../series/runs.js';
 import { either, SIGNALS, stalledFsyncsIn } from '../series/signals.js';
 import { Span } from '../series/span.js';
 import type { Episode } from '../slowness-facts.js';
 import { explain } from './causes/explain.js';
-import { SLOW_MILLIS } from './causes/probes.js';
-import { type Scene, sceneOf, sum } from './causes/scene.js';
+import { type Scene, sceneOf } from './causes/scene.js';
 import { durationText, many } from './causes/wording.js';
 import { comparisonOf } from './comparison.js';
 import { costOf, MAX_EPISODES } from './digest/collector.js';
 import { talliesByMember } from './digest/severity.js';
 import { byCost, merged } from './digest/tally.js';
 import { effectsOf } from './effects.js';
+import { SLOW_MILLIS } from './evidence/probes.js';
+import { hasSlowSyncs, isSlowNow, NOTABLE_SHARE, slowSecondsIn } from './evidence/symptoms.js';
+import { type Track, tracksOf } from './evidence/tracks.js';
 import { quotaIncidents } from './full-database.js';
 import { lastScrapeOf, measuredPeriods, reachesPresent } from './measured-periods.js';
 import { withRecurrence } from './recurrence.js';
-import { overlapOf, type Period, spanOf } from './runs.js';
-import { hasSlowSyncs, isSlowNow, NOTABLE_SHARE, slowSecondsIn } from './symptoms.js';
-import { type Track, tracksOf } from './tracks.js';
 
 /** An episode that ended this shortly before the logs were read may not have ended at all. */
 const JUST_NOW_MILLIS = 3000;

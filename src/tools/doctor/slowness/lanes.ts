@@ -1,12 +1,12 @@
 /** Counts the slow requests of each member in equal parts of the examined period, for charts. */
 
 import type { Facts } from '../facts.js';
+import { type Period, spanOf } from '../series/runs.js';
 import type { Series } from '../series/series.js';
 import { either } from '../series/signals.js';
 import { intervalsOf } from '../series/span.js';
 import { columnsOf } from './digest/collector.js';
-import { type Period, spanOf } from './runs.js';
-import { type Track, tracksOf } from './tracks.js';
+import { type Track, tracksOf } from './evidence/tracks.js';
 
 export interface Lanes extends Period {
   readonly lanes: readonly {

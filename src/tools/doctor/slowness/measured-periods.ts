@@ -1,15 +1,15 @@
 /** Finds the periods of slowness in the history of the members' metrics. */
 
 import type { Facts } from '../facts.js';
+import { sum } from '../series/numbers.js';
+import { CHRONIC, type Period, runsOf, spanOf, withPeaksApart } from '../series/runs.js';
 import type { MetricsHistory } from '../series/series.js';
 import { stalledFsyncsIn } from '../series/signals.js';
 import { intervalsOf, type Span } from '../series/span.js';
-import { sum } from './causes/scene.js';
 import { BRIEF, RESTART_MILLIS, STALL_MILLIS } from './digest/severity.js';
 import { groupBy } from './digest/timeline.js';
-import { CHRONIC, type Period, runsOf, spanOf, withPeaksApart } from './runs.js';
-import { slowSecondsIn } from './symptoms.js';
-import type { Track } from './tracks.js';
+import { slowSecondsIn } from './evidence/symptoms.js';
+import type { Track } from './evidence/tracks.js';
 
 /** The last scrape is up to a step old, and the examination has taken up to this long since. */
 const MAX_AGE_MILLIS = 60_000;

@@ -3,18 +3,25 @@
 import { timeText } from '../../sources/time/moment.js';
 import type { Facts } from '../facts.js';
 import type { Incident, IncidentSummary } from '../incident.js';
+import { sum } from '../series/numbers.js';
+import { spanOf } from '../series/runs.js';
 import type { Column } from '../series/series.js';
 import { either, SIGNALS } from '../series/signals.js';
 import { intervalsOf, Span } from '../series/span.js';
 import type { Verdict } from '../verdict.js';
 import { barLines, tableLines } from './bars.js';
-import { sum } from './causes/scene.js';
-import { durationText, many, momentText, shapeText, valueText } from './causes/wording.js';
+import {
+  durationText,
+  many,
+  momentText,
+  namesText,
+  shapeText,
+  valueText,
+} from './causes/wording.js';
 import { groupBy } from './digest/timeline.js';
+import { tracksOf } from './evidence/tracks.js';
 import { findingsOf, incidentsOf } from './incidents.js';
 import { measuredPeriodOf } from './lanes.js';
-import { spanOf } from './runs.js';
-import { tracksOf } from './tracks.js';
 
 const MAX_SHOWN = 10;
 const MAX_OTHER_TIMES = 5;
@@ -64,7 +71,9 @@ export function summaryOf(
             `Not shown: ${many(omitted, 'milder period')} of slowness. Choose a shorter time with --since and --until.`,
           ]
         : []),
-      ...(incidents.length + verdicts.length === 0 ? calmRemarks(facts) : []),
+      ...(incidents.length + verdicts.length === 0
+        ? [...calmMetricsRemarks(facts), ...calmRemarks(facts)]
+        : []),
       ...metricsRemarks(facts, incidents.length === 0),
     ],
     json: incidents.map(jsonOf),
@@ -136,6 +145,25 @@ function entryOf([worst, ...others]: readonly [Incident, ...Incident[]], now: nu
     title: `${when}: ${finding.title}`,
     evidence: [...finding.evidence, ...(others.length > 0 ? [again] : [])],
   };
+}
+
+/** Says what the metrics cover. They are searched for slowness and a full database only. */
+function calmMetricsRemarks(facts: Facts): string[] {
+  const { start, end } = measuredPeriodOf(facts);
+  const scraped = tracksOf(facts).filter(({ history }) => history !== undefined);
+  const saved = tracksOf(facts).filter(({ totals, server }) => totals && !server);
+  const texts: string[] = [];
+  if (facts.history !== undefined && start < end) {
+    texts.push(
+      `No incident found in ${durationText(end - start)} of metrics of ${namesText(scraped)}, read every ${durationText(facts.history.stepMillis)}.`,
+    );
+  }
+  if (saved.length > 0) {
+    texts.push(
+      `No slowness found in the saved metrics of ${namesText(saved)}. They are totals, in which a short incident does not show.`,
+    );
+  }
+  return texts;
 }
 
 /** Says what logs without an incident do have. */

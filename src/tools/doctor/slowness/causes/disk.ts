@@ -5,8 +5,8 @@ import { CHANGE_FACTOR } from '../../series/baseline.js';
 import { either, SIGNALS, stalledFsyncsIn } from '../../series/signals.js';
 import type { Step } from '../../verdict.js';
 import { measureOf } from '../digest/tally.js';
-import { hasSlowSyncs } from '../symptoms.js';
-import { pausesOf } from './probes.js';
+import { pausesOf } from '../evidence/probes.js';
+import { hasSlowSyncs } from '../evidence/symptoms.js';
 import {
   type Detector,
   isExplained,

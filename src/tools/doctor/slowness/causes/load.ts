@@ -1,10 +1,11 @@
 /** Finds a surge of the clients' load behind an incident, by the members' counters. */
 
 import { CHANGE_FACTOR } from '../../series/baseline.js';
+import { sum } from '../../series/numbers.js';
 import { either, SIGNALS, type SignalId } from '../../series/signals.js';
 import type { Operation } from '../../slowness-facts.js';
 import { byCost, merged } from '../digest/tally.js';
-import { hasSlowSyncs } from '../symptoms.js';
+import { hasSlowSyncs } from '../evidence/symptoms.js';
 import {
   type Detector,
   type Explanation,
@@ -12,7 +13,6 @@ import {
   MAJOR_SHARE,
   measuredShare,
   type Scene,
-  sum,
   surgeOf,
   type Witness,
   wasBusy,

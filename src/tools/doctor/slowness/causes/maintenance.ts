@@ -1,11 +1,12 @@
 /** Finds a defragmentation, a compaction or a snapshot behind an incident. */
 
 import { humanizeBytes } from '../../../../base/go-format.js';
+import { sum } from '../../series/numbers.js';
+import { overlapOf } from '../../series/runs.js';
 import { either } from '../../series/signals.js';
 import type { MemberEvent } from '../../slowness-facts.js';
 import { STALL_MILLIS } from '../digest/severity.js';
 import { longestRequestIn, measureOf } from '../digest/tally.js';
-import { overlapOf } from '../runs.js';
 import {
   type Detector,
   MAJOR_SHARE,
@@ -13,7 +14,6 @@ import {
   measuredShare,
   type Scene,
   shareOf,
-  sum,
   type Witness,
 } from './scene.js';
 import { clockText, durationText, many, namesText, rangeText, whenText } from './wording.js';

@@ -1,12 +1,12 @@
 /** Finds links between the members that were slow or broken, and members that fell behind. */
 
-import { slowSecondsIn } from '../symptoms.js';
 import { CHANGE_FACTOR } from '../../series/baseline.js';
 import { either, SIGNALS } from '../../series/signals.js';
 import type { Step } from '../../verdict.js';
 import { measureOf } from '../digest/tally.js';
+import { slowReadsOf } from '../evidence/probes.js';
+import { slowSecondsIn } from '../evidence/symptoms.js';
 import { hadFastDisk } from './disk.js';
-import { slowReadsOf } from './probes.js';
 import {
   type Detector,
   type Explanation,
@@ -42,9 +42,8 @@ export const slowNetwork: Detector = (scene, found) => {
   const { witnesses } = scene;
   // etcd times a request to its peer, which is also slow if either process is busy or paused.
   const isDistorted =
-    witnesses.some(
-      (each) => wasBusy(scene, each) || hadLateHeartbeats(each),
-    ) || found.some(({ id }) => id === 'member-paused');
+    witnesses.some((each) => wasBusy(scene, each) || hadLateHeartbeats(each)) ||
+    found.some(({ id }) => id === 'member-paused');
   const links = witnesses.map(linksOf).filter(({ witness, seconds }) => {
     const usual = witness.before.roundTrip;
     // A distance that is always there explains nothing new.
@@ -148,7 +147,11 @@ function haveOthersServed(scene: Scene, witness: Witness): boolean {
   const others = scene.witnesses.filter((each) => each !== witness);
   return (
     !others.some(hadLateHeartbeats) &&
-    others.some((each) => each.source !== undefined && measuredShare(scene, each, slowSecondsIn(each.span)) < MINOR_SHARE)
+    others.some(
+      (each) =>
+        each.source !== undefined &&
+        measuredShare(scene, each, slowSecondsIn(each.span)) < MINOR_SHARE,
+    )
   );
 }
 

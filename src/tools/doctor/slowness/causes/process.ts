@@ -4,9 +4,9 @@ import { SIGNALS } from '../../series/signals.js';
 import type { MemberEvent } from '../../slowness-facts.js';
 import { RESTART_MILLIS } from '../digest/severity.js';
 import { measureOf } from '../digest/tally.js';
-import { hasSlowSyncs } from '../symptoms.js';
+import { pausesOf } from '../evidence/probes.js';
+import { hasSlowSyncs } from '../evidence/symptoms.js';
 import { hadFastDisk } from './disk.js';
-import { pausesOf } from './probes.js';
 import {
   type Detector,
   type Explanation,

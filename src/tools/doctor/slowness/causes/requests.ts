@@ -4,6 +4,7 @@
  */
 
 import { humanizeBytes } from '../../../../base/go-format.js';
+import { sum } from '../../series/numbers.js';
 import { either } from '../../series/signals.js';
 import type { RequestShape } from '../../slowness-facts.js';
 import type { Step } from '../../verdict.js';
@@ -15,7 +16,6 @@ import {
   MAJOR_SHARE,
   type Scene,
   shareOf,
-  sum,
   type Witness,
 } from './scene.js';
 import {

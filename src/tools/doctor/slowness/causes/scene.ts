@@ -3,13 +3,13 @@
 import type { Facts, ServerFacts } from '../../facts.js';
 import type { Cause } from '../../incident.js';
 import { CHANGE_FACTOR, valuesBefore } from '../../series/baseline.js';
+import { overlapOf, type Period } from '../../series/runs.js';
 import type { Series } from '../../series/series.js';
 import { either, type SignalId, type Values, valuesBy } from '../../series/signals.js';
 import { Span } from '../../series/span.js';
 import type { Episode, MemberEvent, Tally } from '../../slowness-facts.js';
 import { emptyTally } from '../digest/tally.js';
-import { overlapOf, type Period } from '../runs.js';
-import { isAlone, type Track, tracksOf } from '../tracks.js';
+import { isAlone, type Track, tracksOf } from '../evidence/tracks.js';
 
 /** A cause accounts for an incident from this part of the slow time on. The rest is its backlog. */
 export const MAJOR_SHARE = 0.3;
@@ -147,8 +147,4 @@ export function wasIdle(scene: Scene, witness: Witness): boolean {
 /** Whether one of the causes was measured at a member. */
 export function isExplained(witness: Witness, found: readonly Explanation[]): boolean {
   return found.some(({ at, isMinor }) => !isMinor && at.includes(witness));
-}
-
-export function sum(numbers: readonly number[]): number {
-  return numbers.reduce((a, b) => a + b, 0);
 }

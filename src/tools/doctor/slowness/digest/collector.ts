@@ -1,8 +1,8 @@
 /** Digests the records of server logs into the facts about slowness, in bounded memory. */
 
+import type { Period } from '../../series/runs.js';
 import type { LogRecord, MemberLog } from '../../server-log/record.js';
 import type { Episode, SlownessFacts, TimeRange } from '../../slowness-facts.js';
-import type { Period } from '../runs.js';
 import { type Line, translated } from './capnslog.js';
 import { episodesOf } from './episodes.js';
 import { loggedSeries } from './logged-series.js';

@@ -1,8 +1,8 @@
 /** Cuts the timeline into episodes, and leaves out what a healthy but busy member logs too. */
 
-import { median } from '../../series/baseline.js';
+import { median } from '../../series/numbers.js';
+import { CHRONIC, runsOf, spanOf, withPeaksApart } from '../../series/runs.js';
 import type { Episode, MemberEvent, Tally } from '../../slowness-facts.js';
-import { CHRONIC, runsOf, spanOf, withPeaksApart } from '../runs.js';
 import {
   isFrequent,
   isSerious,

@@ -1,7 +1,7 @@
 /** Keeps the tallies of all members over time. The longer the logs, the coarser it gets. */
 
+import type { Period } from '../../series/runs.js';
 import type { Tally } from '../../slowness-facts.js';
-import type { Period } from '../runs.js';
 import { emptyTally, measureOf, merged } from './tally.js';
 
 const SLOT_MILLIS = 5000;

@@ -1,13 +1,13 @@
 /** Joins the sources by member: its log, its server, Prometheus and saved metrics. */
 
-import type { Facts, ServerFacts } from '../facts.js';
-import { answering, nameOf, serverName } from '../member-state.js';
-import { type MetricsWindow, memberIdOf } from '../metrics.js';
-import { historyWithLag, sampleWithLag } from '../series/lag.js';
-import { READING_NAMES, READINGS } from '../series/readings.js';
-import { type Series, seriesOf } from '../series/series.js';
-import { Span } from '../series/span.js';
-import type { LoggedMember } from '../slowness-facts.js';
+import type { Facts, ServerFacts } from '../../facts.js';
+import { answering, nameOf, serverName } from '../../member-state.js';
+import { historyWithLag, sampleWithLag } from '../../series/lag.js';
+import { type MetricsWindow, memberIdOf } from '../../series/metrics.js';
+import { READING_NAMES, READINGS } from '../../series/readings.js';
+import { type Series, seriesOf } from '../../series/series.js';
+import { Span } from '../../series/span.js';
+import type { LoggedMember } from '../../slowness-facts.js';
 
 /** All that was recorded about one member. */
 export interface Track {

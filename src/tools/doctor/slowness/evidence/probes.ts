@@ -1,7 +1,7 @@
 /** Interprets the times of the doctor's own requests. */
 
 import type { ServerFacts } from '../../facts.js';
-import { sum } from './scene.js';
+import { sum } from '../../series/numbers.js';
 
 /** etcd calls a request slow from this duration on. */
 export const SLOW_MILLIS = 100;

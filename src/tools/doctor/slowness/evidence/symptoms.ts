@@ -1,10 +1,10 @@
 /** Says from a member's metrics whether its clients suffered, and for how long. */
 
-import type { ServerFacts } from '../facts.js';
-import { either, SIGNALS, stalledFsyncsIn } from '../series/signals.js';
-import { Span } from '../series/span.js';
-import { pausesOf, SLOW_MILLIS, slowReadsOf } from './causes/probes.js';
-import { BRIEF } from './digest/severity.js';
+import type { ServerFacts } from '../../facts.js';
+import { either, SIGNALS, stalledFsyncsIn } from '../../series/signals.js';
+import { Span } from '../../series/span.js';
+import { BRIEF } from '../digest/severity.js';
+import { pausesOf, SLOW_MILLIS, slowReadsOf } from './probes.js';
 import { sampleOf, type Track, totalsOf } from './tracks.js';
 
 /** At this duration a member confirms 20 writes in a row per second. SSDs need 1 ms, others 20. */

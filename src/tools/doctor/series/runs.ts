@@ -1,6 +1,6 @@
 /** Groups the slow moments of logs or metrics into periods. */
 
-import { median } from '../series/baseline.js';
+import { median } from './numbers.js';
 
 /** Slow moments belong to one incident unless there is a longer calm between them. */
 const MAX_CALM_MILLIS = 120_000;
