@@ -90,7 +90,7 @@ export class FieldsPrinter extends Printer {
     return this.#withHeader(response, [
       this.#leaseField(response.ID),
       field('TTL', response.TTL ?? 'unknown'),
-      field('GrantedTTL', response.grantedTTL),
+      field('GrantedTTL', response.grantedTTL ?? 'unknown'),
       ...response.keys.map((key) => field('Key', quoteGo(key))),
     ]);
   }

@@ -122,7 +122,7 @@ export class JsonPrinter extends Printer {
       addHeader(new JsonObject(), response.header)
         .requiredNumber('id', response.ID)
         .raw('ttl', String(response.TTL))
-        .requiredNumber('granted-ttl', response.grantedTTL)
+        .raw('granted-ttl', String(response.grantedTTL))
         .raw('keys', keys),
     );
   }

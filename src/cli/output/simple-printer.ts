@@ -128,8 +128,10 @@ export class SimplePrinter extends Printer {
     if (response.grantedTTL === 0 && response.TTL === -1) {
       return lines([`lease ${id} already expired`]);
     }
-    const remaining = response.TTL === null ? 'unknown' : `${response.TTL}s`;
-    const times = `granted with TTL(${response.grantedTTL}s), remaining(${remaining})`;
+    const [granted, remaining] = [response.grantedTTL, response.TTL].map((seconds) =>
+      seconds === null ? 'unknown' : `${seconds}s`,
+    );
+    const times = `granted with TTL(${granted}), remaining(${remaining})`;
     if (!keys) return lines([`lease ${id} ${times}`]);
     const parts: Buffer[] = [Buffer.from(`lease ${id} ${times}, attached keys([`)];
     for (const [index, key] of response.keys.entries()) {

@@ -168,4 +168,28 @@ describe('members, leases, alarms and users with --from', () => {
     await flip(snapshot, 'alice');
     expect(await users(snapshot)).toMatchObject(saying('does not match its hash', 1));
   });
+
+  it('leave unknown what backups lack of a lease at an earlier revision', async () => {
+    const root = await tempDir();
+    const server = await startEtcdProcess(join(root, 'data'), []);
+    onTestFinished(async () => void (await server.kill('SIGKILL')));
+    const send = async (line: string) =>
+      (await etcdkit(line, `--endpoints=${server.endpoint}`)).stdout;
+    const grant = async () => (await send('lease grant 900')).split(' ')[1];
+    const [ended, kept, keyless] = [await grant(), await grant(), await grant()];
+    const backups = join(root, 'backups');
+    for (const line of [
+      `put a a --lease=${ended}`,
+      `put b b --lease=${kept}`,
+      `lease revoke ${ended}`,
+      `backup run --to ${backups}`,
+    ])
+      await send(line);
+    const ask = (id?: string, flag = '--rev=3') =>
+      etcdkit(`lease timetolive ${id} ${flag} --from`, backups);
+    expect((await ask(ended)).stdout).toContain('TTL(unknown)');
+    expect((await ask(kept)).stdout).toContain('TTL(900s)');
+    expect(await ask(keyless)).toMatchObject({ stdout: '', ...saying('whether it existed', 1) });
+    expect((await ask(ended, '--rev=4')).stdout).toContain('already expired');
+  });
 });

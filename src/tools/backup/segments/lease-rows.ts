@@ -13,7 +13,7 @@ import { isTombstoneKey } from '../../../storage/mvcc/revision-key.js';
  * TTL given to a restored lease if the lease ended before its real TTL could be read. The cluster
  * deleted the keys of such a lease soon afterwards.
  */
-const UNKNOWN_TTL_SECONDS = 60;
+export const UNKNOWN_TTL_SECONDS = 60;
 
 /** Returns the row of a lease in etcd's database. */
 export function leaseRow(id: bigint, ttlSeconds: number | undefined): Row {

@@ -2,8 +2,12 @@ import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import type * as rpc from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 
-/** `TTL` is null for a lease in a file: only the leader's memory has the remaining time. */
-export type LeaseTimes = Omit<rpc.LeaseTimeToLiveResponse, 'TTL'> & { readonly TTL: number | null };
+export interface LeaseTimes extends Omit<rpc.LeaseTimeToLiveResponse, 'TTL' | 'grantedTTL'> {
+  /** Null for a lease in a file: only the leader's memory has the remaining time. */
+  readonly TTL: number | null;
+  /** Null if backups may lack it. */
+  readonly grantedTTL: number | null;
+}
 
 /**
  * What a cluster stores beside its keys, as etcd's responses. A running cluster and its files

@@ -1,11 +1,13 @@
 import { keyBytes } from '../../../base/bytes.js';
 import { CleanupStack } from '../../../base/cleanup-stack.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { ToolError } from '../../../base/tool-error.js';
 import { wireMember } from '../../../member/membership/member.js';
 import { changesAlarms } from '../../../member/replay/outcomes/log-survey.js';
 import { type LoggedRequest, operationOf } from '../../../member/replay/outcomes/logged-request.js';
 import { AlarmType, type ResponseHeader } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { RecoveredSnapshot } from '../../backup/restore/recovered-snapshot.js';
+import { UNKNOWN_TTL_SECONDS } from '../../backup/segments/lease-rows.js';
 import { uncommittedWarning } from '../../replay/examination/later-changes.js';
 import { Completeness, damageShortfall, type Shortfall } from '../../sources/completeness.js';
 import type { Source } from '../../sources/open/open-source.js';
@@ -98,6 +100,14 @@ export class StoredState implements ClusterState {
   async lease(ID: bigint, withKeys: boolean): Promise<LeaseTimes> {
     const { header } = this;
     const grantedTTL = this.#replayFor('leases').lessor.get(ID)?.ttlSeconds;
+    const { manifest, revision } = this.#source.backup ?? {};
+    const isRebuilt = manifest !== undefined && revision !== manifest.revision;
+    if (grantedTTL === undefined && isRebuilt) {
+      throw new ToolError(
+        'failed',
+        `the lease had no key at revision ${revision}, so the backups do not show whether it existed`,
+      );
+    }
     if (grantedTTL === undefined) return { header, ID, TTL: -1, grantedTTL: 0, keys: [] };
     if (grantedTTL < DEFAULT_MINIMUM_TTL_SECONDS && !this.#files.facts?.leases.has(ID)) {
       const text =
@@ -106,7 +116,9 @@ export class StoredState implements ClusterState {
     }
     if (withKeys) this.#read.add('keys');
     const keys = withKeys ? [...(await this.#latest.keysOfLease(ID))].sort() : [];
-    return { header, ID, TTL: null, grantedTTL, keys: keys.map((key) => keyBytes(key)) };
+    // A rebuilt state has this TTL for each lease whose own was not stored.
+    const granted = isRebuilt && grantedTTL === UNKNOWN_TTL_SECONDS ? null : grantedTTL;
+    return { header, ID, TTL: null, grantedTTL: granted, keys: keys.map((key) => keyBytes(key)) };
   }
 
   async alarms() {
