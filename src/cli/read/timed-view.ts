@@ -81,7 +81,13 @@ export class TimedView {
         this.#estimatedBy.add(name);
       this.#noteUninstall(summary);
       const facts = hidesValues ? { ...summary.facts, value: undefined } : summary.facts;
-      const shown = { ...summary, facts };
+      // That every change was before now is not worth a column.
+      const isUntimed = this.#table && time.notBefore === undefined && !timeline?.evidence.length;
+      const shown = {
+        ...summary,
+        facts,
+        time: isUntimed ? { ...time, notAfter: undefined } : time,
+      };
       return [this.#table?.add(change, shown) ?? (() => this.#textOf(change, shown))];
     });
   }

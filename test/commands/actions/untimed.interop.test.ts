@@ -76,6 +76,17 @@ describeReleases('actions without times', ['main', 5], (release) => {
     }
   });
 
+  it('have an undo only for the last deletion of a key', async () => {
+    const { client, run } = await start();
+    for (const value of ['1', '2']) {
+      await client.put('/z', value);
+      await client.delete('/z');
+    }
+    expect((await output(run('history --actions'))).match(/revert --rev \d+/g)).toEqual([
+      'revert --rev 5',
+    ]);
+  });
+
   it('keep the deletions of unrelated objects apart', async () => {
     const { client, actions } = await start();
     const paths = ['configmaps/shop/a', 'configmaps/shop/b'];

@@ -72,13 +72,18 @@ export function actionsQuestion(options: ActionsOptions): Question<ListedAction,
       const compared = new Set(
         [actions, leased].flatMap((all) => all.slice(-MAX_COMPARED_ACTIONS)),
       );
+      const lastChanges = new Map(
+        actions.flatMap(({ changes }) =>
+          [...changes].map(([key, { last }]) => [key, last] as const),
+        ),
+      );
       for (const action of actions) {
         yield {
           action,
           restores: next.value.restores,
           timelineFlags: next.value.timelineFlags,
           ...(compared.has(action) &&
-            (await standingOf(action.changes.values(), { source, decoding }))),
+            (await standingOf(action.changes.values(), { source, decoding, lastChanges }))),
           canBeTakenBack: firstRevisionOf(action) > compacted,
         };
       }

@@ -1,3 +1,4 @@
+import { type KeyText, keyText } from '../../../base/bytes.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { unlessUnknown } from '../../sources/gaps.js';
@@ -20,6 +21,8 @@ const MAX_COMPARED_CHANGES = 1000;
 interface History {
   readonly source: KeySource;
   readonly decoding: DecodeOptions;
+  /** The last revision of each key, as far as the caller knows. A missing key does not show it. */
+  readonly lastChanges?: ReadonlyMap<KeyText, number>;
 }
 
 /** Why `revert --merge` leaves a key as it is, with the words for people. */
@@ -65,7 +68,9 @@ async function compare(change: Change, history: History): Promise<ChangeState> {
   const { source, decoding } = history;
   const current = await keyAt(source, key);
   if (current === undefined && effect === 'created') return 'undone';
-  const isUntouched = current ? current.modRevision <= last : effect === 'deleted';
+  const isLastDeletion =
+    effect === 'deleted' && (history.lastChanges?.get(keyText(key)) ?? last) <= last;
+  const isUntouched = current ? current.modRevision <= last : isLastDeletion;
   if (isUntouched) return stateByLease(current, earlierLease, source);
   const isObject = object !== undefined;
   // Kubernetes' own later changes are no conflict, and only the plan of a revert tells them apart.
