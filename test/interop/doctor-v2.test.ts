@@ -52,6 +52,7 @@ it.skipIf(!release || !next)(
     expect(await after('--enable-v2')).toMatch(/v2 request.*without --enable-v2/);
     const logged = await after('--enable-v2', async (server) => {
       await v2(server, 'PUT', 'keys/flannel/config?value=hidden');
+      await v2(server, 'PUT', 'keys/_ignored?value=1');
       await v2(server, 'PUT', 'keys/empty?dir=true');
       await v2(server, 'PUT', 'auth/users/alice', { user: 'alice', password: 'hidden' });
     });

@@ -1,3 +1,4 @@
+import { decodeEntryContent } from '../../tools/wal/decode-entry.js';
 import { quoteGo } from '../../base/go-format.js';
 import type { Outcome } from '../../member/replay/outcomes/outcome.js';
 import type { EntryFields } from '../../protocol/proto/hot/entry.js';
@@ -9,6 +10,7 @@ import {
 } from '../../protocol/proto/text/message-schema.js';
 import { CONF_CHANGE } from '../../protocol/proto/text/request-schemas.js';
 import type { EntryContent } from '../../tools/wal/decode-entry.js';
+import { v2WriteOf } from '../../tools/wal/v2-requests.js';
 import { JsonObject, jsonBytes } from '../output/go-json.js';
 import type { Line } from './line-batch.js';
 import { messageJson } from './message-json.js';
@@ -36,14 +38,17 @@ export interface ShownEntry extends EntryFields {
  * Returns the columns that etcdkit adds to the row of an entry, each after a tab: the outcome, such
  * as `applied at revision 140`, and `not verified` if the entry may be damaged.
  */
-export function marksText({ isVerified, outcome }: ShownEntry): string {
+export function marksText(entry: ShownEntry): string {
+  const { isVerified, outcome } = entry;
   const mark = isVerified === false ? '\tnot verified' : '';
   if (outcome === undefined) return mark;
   const { kind, revision, changesKeys, reason, succeeded } = outcome;
   let text = kind.replace('-', ' ');
   if (revision !== undefined) text += ` at revision ${revision}`;
   if (kind === 'applied' && succeeded === false) text += ' by the failure branch';
-  const detail = reason ?? (kind === 'unknown' && changesKeys === false ? 'changed no key' : '');
+  // Outcomes know only the keys of the v3 API.
+  const isIdle = kind === 'unknown' && changesKeys === false && !v2WriteOf(decodeEntryContent(entry));
+  const detail = reason ?? (isIdle ? 'changed no key' : '');
   return `\t${text}${detail === '' ? '' : ` (${detail.replace('etcdserver: ', '')})`}${mark}`;
 }
 

@@ -248,7 +248,12 @@ export function v2UserPaths(bytes: Uint8Array): string[] {
   const root = parseObject(asBuffer(bytes).toString('utf8'), 'store').Root;
   const below = (node: unknown) => Object.values(childrenOf(node));
   // `/2/users`, `/2/roles` and `/2/enabled` cannot be deleted, and do not count themselves.
-  const pending = [child(root, '1'), ...below(child(root, '2'))].flatMap(below);
+  const pending = [child(root, '1'), ...below(child(root, '2'))].flatMap((node) =>
+    // The check of etcd lists these directories, which leaves out hidden names.
+    Object.entries(childrenOf(node)).flatMap(([name, each]) =>
+      name.startsWith('_') ? [] : [each],
+    ),
+  );
   const paths: string[] = [];
   for (const node of pending) {
     const children = below(node);

@@ -1,8 +1,8 @@
-import { type Facts } from '../../../src/tools/doctor/facts.js';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, type TestContext } from 'vitest';
+import type { Facts } from '../../../src/tools/doctor/facts.js';
 import { runBinary } from '../../support/run-binary.js';
 import { IS_EXHAUSTIVE } from '../../support/scale.js';
 import { makeTempDir } from '../../support/temp-dir.js';

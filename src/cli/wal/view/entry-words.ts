@@ -68,8 +68,9 @@ export function requestWords(described: DescribedEntry, members: Members): strin
 /** Says which keys the end of a lease has deleted. Returns an empty text for other entries. */
 export function leaseEndWords({ leaseEnd, outcome, writes: [first] }: DescribedEntry): string {
   if (leaseEnd === undefined) return '';
-  if (first === undefined) return outcome.changesKeys ? 'delete unknown keys' : '';
   const { keys, isComplete } = leaseEnd;
+  if (first === undefined && outcome.changesKeys) return 'delete unknown keys';
+  if (first === undefined) return isComplete ? '' : 'maybe delete unknown keys';
   if (keys.length === 1) return writeWords(first) + (isComplete ? '' : ' and maybe others');
   const bound = isComplete ? '' : 'at least ';
   const doubt = keys.every(({ isCertain }) => isCertain) ? bound : 'maybe ';

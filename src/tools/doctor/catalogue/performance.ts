@@ -61,7 +61,8 @@ export const PERFORMANCE_VERDICTS = {
   },
   'member-lags': {
     severity: 'warning',
-    summary: 'A voter with a fast disk lacks entries that another member had committed 2 s before, while the others serve',
+    summary:
+      'A voter with a fast disk lacks entries that another member had committed 2 s before, while the others serve',
     remedy: 'says which link to measure',
   },
   'blocking-defrag': {

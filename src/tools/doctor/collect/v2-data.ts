@@ -14,6 +14,8 @@ import type { V2Facts } from '../facts.js';
 
 /** At most this many paths are kept, of the snapshot and of the WAL each. */
 const MAX_PATHS = 10;
+/** etcd creates these by itself, with the first user or role. */
+const OWN_PATH = /^\/2(\/(users|roles|enabled))?\/?$/;
 /** These change no key, but etcd 3.6 refuses them too. */
 const READS: ReadonlySet<string> = new Set(['v2_read', 'v2_sync']);
 
@@ -41,7 +43,8 @@ export async function v2DataOf(
       const isWrite = v2KindOf(request) === 'v2';
       // etcd 3.4 logs a v2 read for each check of its health, and is upgraded to 3.5 first.
       if (isWrite || (minor === 5 && READS.has(v2KindOf(request)))) requests += 1;
-      if (isWrite && written.size < MAX_PATHS) written.add(bytesOf(request, 'Path').toString());
+      const path = bytesOf(request, 'Path').toString();
+      if (isWrite && written.size < MAX_PATHS && !OWN_PATH.test(path)) written.add(path);
     },
     { from: index + 1 },
   );

@@ -1,3 +1,4 @@
+import { counted } from '../../../base/counted.js';
 import type { FileTimes, Fs } from '../../../base/platform/files/fs.js';
 import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
 import type { LogEntry } from '../../../storage/offline/log-reader.js';
@@ -125,6 +126,7 @@ async function visitWrites(
   const outcomes: Partial<Record<OutcomeKind, number>> = {};
   const kinds: Record<string, number> = {};
   let entries = 0;
+  let unknownLeases = 0;
   const takeRequest = (entry: LogEntry): void => {
     const content = decodeEntryContent(entry);
     const name = entryKindOf(content);
@@ -144,13 +146,16 @@ async function visitWrites(
     takeRequest(entry);
     const logged = loggedRequestOf(entry);
     if (logged.kind !== 'leaseRevoke') return leases?.take(entry, logged);
-    return leases?.of(entry, logged.request.ID).then(({ keys }) => {
+    return leases?.of(entry, logged.request.ID).then(({ keys, isComplete }) => {
+      if (!isComplete) unknownLeases += 1;
       for (const { key } of keys) take(entry, deletionOf(key));
       leases.take(entry, logged);
     });
   };
   await log.reader.entries(visit).finally(() => leases?.close());
-  return { entries, kinds, outcomes, notes: leases?.notes ?? [] };
+  const uncounted = `${counted(unknownLeases, 'ended lease')} may have deleted keys that these files no longer name`;
+  const notes = [...(leases?.notes ?? []), ...(unknownLeases > 0 ? [uncounted] : [])];
+  return { entries, kinds, outcomes, notes };
 }
 
 function noWrites(): Writes {

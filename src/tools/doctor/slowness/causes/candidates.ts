@@ -22,7 +22,9 @@ export function unexplained(scene: Scene): Cause {
     'a lack of CPU',
     ...(isAlone || (hasFastLinks && !hasTimeouts) ? [] : ['the network between the members']),
     ...(witnesses.every((each) => wasIdle(scene, each)) ? [] : ["the clients' load"]),
-    ...(witnesses.some(({ during }) => during.slowWatchers >= SIGNALS.slowWatchers.floor) ? ['watchers that replay a long history'] : []),
+    ...(witnesses.some(({ during }) => during.slowWatchers >= SIGNALS.slowWatchers.floor)
+      ? ['watchers that replay a long history']
+      : []),
     ...suspectRequests(scene, all),
   ];
   const requestMillis = measureOf(all, 'read').total + measureOf(all, 'write').total;
