@@ -1,4 +1,3 @@
-import { decodeEntryContent } from '../../tools/wal/decode-entry.js';
 import { quoteGo } from '../../base/go-format.js';
 import type { Outcome } from '../../member/replay/outcomes/outcome.js';
 import type { EntryFields } from '../../protocol/proto/hot/entry.js';
@@ -10,6 +9,7 @@ import {
 } from '../../protocol/proto/text/message-schema.js';
 import { CONF_CHANGE } from '../../protocol/proto/text/request-schemas.js';
 import type { EntryContent } from '../../tools/wal/decode-entry.js';
+import { decodeEntryContent } from '../../tools/wal/decode-entry.js';
 import { v2WriteOf } from '../../tools/wal/v2-requests.js';
 import { JsonObject, jsonBytes } from '../output/go-json.js';
 import type { Line } from './line-batch.js';
@@ -47,7 +47,8 @@ export function marksText(entry: ShownEntry): string {
   if (revision !== undefined) text += ` at revision ${revision}`;
   if (kind === 'applied' && succeeded === false) text += ' by the failure branch';
   // Outcomes know only the keys of the v3 API.
-  const isIdle = kind === 'unknown' && changesKeys === false && !v2WriteOf(decodeEntryContent(entry));
+  const isIdle =
+    kind === 'unknown' && changesKeys === false && !v2WriteOf(decodeEntryContent(entry));
   const detail = reason ?? (isIdle ? 'changed no key' : '');
   return `\t${text}${detail === '' ? '' : ` (${detail.replace('etcdserver: ', '')})`}${mark}`;
 }

@@ -113,6 +113,31 @@ for (const minor of [5, 7] as const) {
   });
 }
 
+it.skipIf(realRelease(7) === undefined)(
+  'the views say if the keys of a lease left no trace',
+  async () => {
+    const release = realRelease(7) as RealRelease;
+    const first = await start({ release });
+    await call(first, 'lease/grant', { ID: 1, TTL: 3600 });
+    await call(first, 'kv/put', { key: btoa('/old'), lease: 1 });
+    const etcd = await start({
+      release,
+      dataDir: await restored(first, release),
+      ports: first.ports,
+    });
+    await call(etcd, 'lease/revoke', { ID: 1 });
+    const { revision } = (await call(etcd, 'kv/put', { key: btoa('/last') })).header;
+    await call(etcd, 'kv/compaction', { revision, physical: true });
+    await etcd.terminate();
+    expect((await piped(DumpLogs, etcd.dataDir, '--summary')).stdout).toContain(
+      'delete unknown keys',
+    );
+    expect((await piped(WalStat, etcd.dataDir)).stderr).toContain(
+      '1 ended lease may have deleted keys',
+    );
+  },
+);
+
 for (const minor of [4, 5] as const) {
   const release = realRelease(minor);
 
@@ -143,6 +168,7 @@ for (const minor of [4, 5] as const) {
     expect(await rows('/db/leader')).toEqual([all[0], all[1], all[4]]);
     expect(await rows('/db-', '--prefix')).toEqual([all[2]]);
     expect(await rows('--value=job')).toEqual([all[3]]);
+    expect((await grep('--value=job')).stdout).not.toContain('changed no key');
 
     const [{ total, kinds, entries }] = records(await piped(WalStat, etcd.dataDir, '-w=json'));
     expect(total).toMatchObject({ puts: 5, deletes: 1 });

@@ -60,6 +60,7 @@ const TARGETS: Target[] = [
   ...[...'abcd'].map((id) => ({ labels: `case="dense",instance="${id}"`, id, intervalMillis: 50 })),
   ...pair('absent', {}),
   ...pair('ended', {}, { isScraped: early }),
+  ...pair('dying', {}, { isScraped: (minute) => minute <= 36 }),
   ...pair('begun', {}, { isScraped: late }),
   ...pair('young', { isScraped: late }, { isScraped: late }),
   ...pair('gap', {}, { isScraped: (minute) => minute <= 10 || minute >= 25 }),
@@ -115,7 +116,8 @@ describe('with stored series', () => {
     ['bare', 0, 'no etcd_debugging_* series'],
     ['removed', 0, 'b end at 2025-01-01 00:19:07 UTC; it seems to have been removed'],
     ['absent', 1, 'no series of the member absentb'],
-    ['ended', 1, 'no samples of b from 2025-01-01 00:19:07 UTC to 2025-01-01 00:40:00 UTC'],
+    ['ended', 1, 'no samples of b from 2025-01-01 00:19:07 UTC on: that member may be down'],
+    ['dying', 1, 'no samples of b from 2025-01-01 00:36:07 UTC on'],
     ['down', 1, 'no samples of b from 2025-01-01 00:19:07'],
     ['begun', 1, 'no samples of b from 2025-01-01 00:05:00'],
     ['young', 1, 'its series begin only at 2025-01-01 00:20:07'],
@@ -140,6 +142,14 @@ describe('with stored series', () => {
       new Set(values.slice(1).map((value, at) => Number(value) - Number(values[at])));
     expect(times.filter((time) => time % 350 !== 0)).toEqual([]);
     expect([rises(times), rises(readings.reads)]).toEqual([new Set([350]), new Set([35])]);
+  });
+
+  it('widens a period that lies between two scrapes', async () => {
+    const { stdout } = await ask('twice', [
+      '--since=2025-01-01T00:30:10Z',
+      '--until=2025-01-01T00:30:20Z',
+    ]);
+    expect(stdout).toMatch(/incident.* in 3 minutes of metrics/);
   });
 
   it('a retention that is shorter than the default period is a remark', async () => {

@@ -187,6 +187,19 @@ describe('an incident', () => {
     expect(titlesIn(log)).toEqual([expect.stringMatching(title)]);
   });
 
+  it.each([
+    [12, 'member-crashed'],
+    [90, 'slow-requests'],
+  ])('with a crash at second 10, and a successor as leader at second %i, is %s', (second, id) => {
+    const lines = [
+      ...Array.from({ length: 100 }, (_, at) => slowGet(at, '900ms')),
+      line(10.5, 'starting an etcd server'),
+      line(10.6, 'restarting local member', { 'local-member-id': 'a1' }),
+      line(second, 'raft.node: a1 changed leader from a1 to a2 at term 3'),
+    ];
+    expect(incidentsIn(lines.sort().join(''))[0]?.causes[0].id).toBe(id);
+  });
+
   it('is read from the text lines of etcd 3.4', () => {
     const log = String.raw`2026-03-02 10:00:03.000000 W | wal: sync duration of 2.5s, expected less than 1s
 2026-03-02 10:00:03.001000 W | etcdserver: read-only range request "key:\"/registry/pods/a/b\" " with result "range_response_count:1 size:5" took too long (1.5s) to execute`;

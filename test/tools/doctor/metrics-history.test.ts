@@ -9,6 +9,7 @@ import {
   type Reading,
 } from '../../../src/tools/doctor/series/readings.js';
 import type { MemberSeries } from '../../../src/tools/doctor/series/series.js';
+import { seriesOf } from '../../../src/tools/doctor/series/series.js';
 import { Span } from '../../../src/tools/doctor/series/span.js';
 import { incidentsOf } from '../../../src/tools/doctor/slowness/incidents.js';
 import { summaryOf } from '../../../src/tools/doctor/slowness/summary.js';
@@ -250,6 +251,55 @@ describe('metrics that are scraped once a minute', () => {
     expect(reportOf(factsOf(behave))).toMatch(/^No incident found in 6 hours of metrics/);
   });
 
+  it.each([
+    [[345, 349, 353, 357], ['restart-loop']],
+    [[353, 357], []],
+    [[245, 249, 253, 257], []],
+  ])('of restarts in the minutes %j give the verdicts %j', (minutes, ids) => {
+    const facts = factsOf((minute, name) => name === 'cp2' && minutes.includes(minute) && 'down');
+    expect(diagnose(facts).map(({ id }) => id)).toEqual(ids);
+  });
+
+  it('do not call a disk fast that has completed no fsync since', () => {
+    const stuck = { ...SLOW, ...fsyncs(0, 0), committedIndex: 0, appliedIndex: 0 };
+    const report = reportOf(
+      factsOf((minute, name) => name === 'cp3' && minute >= 350 && (minute === 350 ? SLOW : stuck)),
+    );
+    expect(report).toMatch(/cp3 completed no WAL fsync.*candidates: a slow disk/s);
+    expect(report).not.toMatch(/was fast|mean WAL fsync/);
+  });
+
+  it('do not blame the network for the round trips of members that were frozen', () => {
+    const thawed = { ...SLOW, ...roundTrips(0.2), elections: 0.05 };
+    const report = reportOf(
+      factsOf((minute) => minute > 100 && minute < 110 && (minute < 105 ? 'unscraped' : thawed)),
+    );
+    expect(report).toMatch(/does not show why.*15 leader elections.*cp1 have a gap of 5 minutes/s);
+  });
+
+  it.each([
+    [320, ['quota-full']],
+    [0, ['failing-requests']],
+  ])('of refused writes, with a quota that was raised in minute %i, give %j', (raised, ids) => {
+    const facts = factsOf(
+      (minute) =>
+        minute > 300 && {
+          refusedWrites: 60,
+          databaseBytes: 2e9,
+          quotaBytes: minute < raised ? 2e9 : 8e9,
+        },
+    );
+    expect(diagnose(facts).map(({ id }) => id)).toEqual(ids);
+  });
+
+  it.each([
+    [MINUTES, ['quorum-lost']],
+    [350, ['slow-requests']],
+  ])('of slowness up to now, and no leader up to minute %i, give %j', (last, ids) => {
+    const facts = factsOf((minute) => minute > 340 && (minute <= last ? { hasLeader: 0 } : SLOW));
+    expect(diagnose(facts).map(({ id }) => id)).toEqual(ids);
+  });
+
   it('tell of restarts, which may have been crashes', () => {
     expect(
       reportOf(factsOf((minute, name) => name === 'cp2' && minute % 100 === 50 && 'down')),
@@ -280,4 +330,14 @@ it('a counter keeps its sum across restarts, also if it is soon higher than befo
     expect(span.increase('reads')).toBe(steps.reduce((sum, { added }) => sum + added, 0));
   });
   fc.assert(property, { seed: SEED });
+});
+
+it.each([
+  [{ etcd_server_has_leader: 0 }, ['quorum-lost']],
+  [{ etcd_mvcc_db_total_size_in_bytes: 2.1e9 }, ['quota-full']],
+  [{ etcd_mvcc_db_total_size_in_bytes: 1.9e9 }, []],
+])('a saved page with %j gives the verdicts %j', (more, ids) => {
+  const samples = { etcd_server_has_leader: 1, etcd_server_quota_backend_bytes: 2e9, ...more };
+  const facts = cluster([], { savedMetrics: [seriesOf('cp1', [{ time: 0, samples }])] });
+  expect(diagnose(facts).map(({ id }) => id)).toEqual(ids);
 });

@@ -10,7 +10,7 @@ export const PROCESS_VERDICTS = {
   'restart-loop': {
     severity: 'critical',
     summary:
-      'The last four runs or more were stopped or killed from outside, each within 15 minutes',
+      'The last four runs or more were stopped or killed from outside, each within 15 minutes; or Prometheus shows four restarts in the last 25 minutes',
     remedy: 'checks probes, cgroup drivers and memory limits',
   },
   'log-error': {

@@ -125,6 +125,8 @@ export class PrometheusApi {
       const reason = signal.aborted
         ? `no answer within ${timeoutMillis / 1000} s`
         : this.#quoted(errorMessage(error));
+      if (reason.includes('wrong version number'))
+        throw new ToolError('failed', 'it does not speak TLS; write http://');
       const isUntrusted = /self.signed|unable to (verify|get)/.test(reason);
       throw new ToolError('failed', isUntrusted ? `${reason}; add --prometheus-cacert` : reason);
     } finally {

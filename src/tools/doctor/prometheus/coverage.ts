@@ -4,20 +4,19 @@ import { counted } from '../../../base/counted.js';
 import { timeText } from '../log-state.js';
 import { ESSENTIAL_READINGS, READING_NAMES, READINGS } from '../series/readings.js';
 import type { MemberSeries, MetricsHistory } from '../series/series.js';
+import { GAP_STEPS } from '../series/series.js';
 import type { PrometheusApi } from './api.js';
 import { type Feed, PEERS, targetOf } from './discovery.js';
 
 /** A restart of a member, its machine or Prometheus takes less. */
 const BRIEF_GAP_MILLIS = 5 * 60_000;
-/** One missed scrape and some jitter are no gap, however long the steps are. */
-const BRIEF_GAP_STEPS = 3;
 const MAX_LISTED_GAPS = 3;
 const DEBUGGING = READING_NAMES.filter((name) => READINGS[name].metric.includes('_debugging_'));
 
 export type OnOmission = (text: string, isFailure: boolean) => void;
 
 export function briefMillis({ start, end, stepMillis }: MetricsHistory): number {
-  return Math.max(BRIEF_GAP_STEPS * stepMillis, Math.min(BRIEF_GAP_MILLIS, (end - start) / 2));
+  return Math.max(GAP_STEPS * stepMillis, Math.min(BRIEF_GAP_MILLIS, (end - start) / 2));
 }
 
 /**
@@ -63,13 +62,19 @@ export function omitUncovered(
   for (const member of members) {
     const { name, memberId, times } = member;
     const [first = end, last = start] = [times[0], times.at(-1)];
-    const hasLeft =
-      end - last > brief && memberId !== undefined && finalPeers?.has(memberId) === false;
+    // A short gap is harmless only once it has ended.
+    const isSilent = end - last > GAP_STEPS * history.stepMillis;
+    const hasLeft = isSilent && memberId !== undefined && finalPeers?.has(memberId) === false;
     const isNew = first - start > brief && knownSince(memberId) >= first - brief;
     if (hasLeft)
       omit(`the series of ${name} end at ${timeText(last)}; it seems to have been removed`, false);
     if (isNew) omit(`the series of ${name} begin only at ${timeText(first)}`, false);
-    const lack = lackOf(member, isNew ? first : start, hasLeft ? last : end, brief);
+    if (isSilent && !hasLeft)
+      omit(
+        `it has no samples of ${name} from ${timeText(last)} on: that member may be down or frozen`,
+        true,
+      );
+    const lack = lackOf(member, isNew ? first : start, isSilent ? last : end, brief);
     if (lack !== undefined) omit(`it has ${lack}`, true);
   }
   if (!members.some(({ readings }) => DEBUGGING.some((reading) => reading in readings)))

@@ -7,6 +7,7 @@ import type { Facts } from '../facts.js';
 import { timeText } from '../log-state.js';
 import { READING_NAMES } from '../series/readings.js';
 import type { MetricsHistory } from '../series/series.js';
+import { GAP_STEPS } from '../series/series.js';
 import type { TimeRange } from '../slowness-facts.js';
 import { type Grid, LOOKBACK_MILLIS, type PrometheusAccess, PrometheusApi } from './api.js';
 import { briefMillis, type OnOmission, omitUncovered, readFinalPeers } from './coverage.js';
@@ -162,13 +163,11 @@ async function readCluster(
   });
   const first = Math.min(...members.map(({ times }) => times[0] ?? end));
   const usual = Math.max(...members.map(({ times }) => usualInterval(times) ?? 0));
-  const history = {
-    start: Math.max(period.start, first),
-    end: period.end,
-    // A member that seldom answers must not pass for one that is seldom scraped.
-    stepMillis: Math.max(step, Math.min(usual, LOOKBACK_MILLIS)),
-    members,
-  };
+  // A member that seldom answers must not pass for one that is seldom scraped.
+  const stepMillis = Math.max(step, Math.min(usual, LOOKBACK_MILLIS));
+  // A shorter period might lie between two scrapes.
+  const start = Math.min(period.start, period.end - (GAP_STEPS + 1) * stepMillis);
+  const history = { start: Math.max(start, first), end: period.end, stepMillis, members };
   // Only a period that the user has chosen must be covered.
   if (first - period.start > briefMillis({ ...history, start: period.start }))
     omit(`its series begin only at ${timeText(first)}`, since !== undefined);

@@ -23,6 +23,7 @@ import { emptyDirectories, failedJoin } from './joining.js';
 import { differentKeys } from './keys.js';
 import { incompleteLogs } from './log/incomplete.js';
 import { loggedTrouble, withLogLine } from './logged-trouble.js';
+import { measuredOutages } from './measured-outages.js';
 import { mismatchedDatabases } from './mismatched-database.js';
 import { closedMounts, readOnlyMounts } from './mounts.js';
 import { stuckNamespaces } from './namespaces.js';
@@ -91,6 +92,7 @@ const OTHER_RULES: readonly SymptomRule[] = [
   connection,
   laggingStandby,
   savedCopies,
+  measuredOutages,
   slowNow,
   overloadedServers,
   frequentElections,
@@ -161,10 +163,13 @@ const incomplete: Rule = (facts) => {
   const ofLogs = incompleteLogs(facts);
   if (ofLogs.length > 0) return ofLogs;
   if (failures.length === 0) return [];
+  if (facts.servers.length + facts.directories.length === 0) {
+    const title = 'Incomplete: these sources do not show that the cluster is well';
+    const text = 'Supply what is missing, or ask the cluster itself with --endpoints';
+    return [{ id: 'incomplete', title, evidence: failures, next: [{ text }] }];
+  }
   const text =
-    facts.servers.length > 0
-      ? 'Run the doctor again: with what is asked for above, with a larger --command-timeout if the link is slow, or as a user with the role root if it was refused'
-      : 'Run the doctor again with what is asked for above, or with another source or period';
+    'Run the doctor again: with what is asked for above, with a larger --command-timeout if the link is slow, or as a user with the role root if it was refused';
   const title = 'No problem was seen, but the examination is incomplete';
   return [{ id: 'incomplete', title, evidence: failures, next: [{ text }] }];
 };

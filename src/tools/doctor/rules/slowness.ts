@@ -27,7 +27,7 @@ export const slowNow: SymptomRule = (facts, earlier) => {
     if (state !== 'ongoing') continue;
     const since =
       requests.length > 0 || facts.history
-        ? `it began at ${momentText(start, facts.atMillis)} and`
+        ? `it began ${start <= (facts.period?.since ?? 0) ? 'by' : 'at'} ${momentText(start, facts.atMillis)} and`
         : 'it';
     for (const [at, { id, title, evidence, next }] of causes.filter(isWorthSaying).entries()) {
       // The rules for metrics know more about the present, such as the process of a client.

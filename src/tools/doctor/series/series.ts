@@ -38,6 +38,9 @@ export interface MetricsHistory {
   readonly members: readonly MemberSeries[];
 }
 
+/** One missed scrape and some jitter are no gap, however long the steps are. */
+export const GAP_STEPS = 3;
+
 export interface Scrape {
   readonly time: number;
   readonly samples: Samples;

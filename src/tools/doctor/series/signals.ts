@@ -125,3 +125,10 @@ export function stalledFsyncsIn(span: Span): number {
   const counted = span.increase('fsyncs') - span.increase('fsyncsUpTo1s');
   return either(counted, span.increase('stalledFsyncs'));
 }
+
+/** Returns the least time that those took, with each other fsync at the limit of its bucket. */
+export function stalledSecondsIn(span: Span): number {
+  const fast = span.increase('fsyncsUpTo32ms');
+  const others = 0.032 * fast + 1.024 * (span.increase('fsyncsUpTo1s') - fast);
+  return Math.max(stalledFsyncsIn(span), either(span.increase('fsyncSeconds') - others, 0));
+}

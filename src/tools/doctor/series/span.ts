@@ -1,6 +1,7 @@
 /** Arithmetic on a part of a series. What was not measured is NaN, which passes no threshold. */
 
 import type { Column, Series } from './series.js';
+import { GAP_STEPS, type MetricsHistory } from './series.js';
 
 /** The start time that one process reports can wander by about a second. */
 const START_JITTER_SECONDS = 2;
@@ -117,4 +118,9 @@ export function intervalsOf(series: Series, start: number, end: number): Span[] 
     spans.push(new Span(series, at, at + 1));
   }
   return spans;
+}
+
+/** Returns the intervals in which several scrapes are missing. */
+export function gapsAmong(intervals: readonly Span[], history: MetricsHistory | undefined): Span[] {
+  return intervals.filter(({ start, end }) => end - start > GAP_STEPS * (history?.stepMillis ?? 0));
 }

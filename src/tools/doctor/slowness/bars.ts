@@ -43,8 +43,10 @@ export function barLines(facts: Facts, lineWidth: number): string[] {
     `  ${' '.repeat(nameWidth)}  ${labels.join('')}`.trimEnd(),
     ...rows.map((counts, row) => {
       const bars = counts.map((count, column) => {
-        const isBeforeLog = count === 0 && timeAt(column + 1) < (members[row]?.firstTime ?? 0);
-        return isBeforeLog ? ' ' : BARS[Math.ceil(((BARS.length - 1) * count) / highest)];
+        const { firstTime = 0, lastTime = end } = members[row] ?? {};
+        const isUnknown =
+          count === 0 && (timeAt(column + 1) < firstTime || timeAt(column) > lastTime);
+        return isUnknown ? ' ' : BARS[Math.ceil(((BARS.length - 1) * count) / highest)];
       });
       return `  ${names[row]?.padEnd(nameWidth)}  ${bars.join('')}  ${totals[row]?.padStart(totalWidth)}`;
     }),

@@ -7,6 +7,7 @@ import type { Series } from '../series/series.js';
 import { SIGNAL_IDS, SIGNALS, type SignalId, type Values, valuesBy } from '../series/signals.js';
 import { Span } from '../series/span.js';
 import type { Scene, Witness } from './causes/scene.js';
+import { unsyncedSince } from './causes/scene.js';
 import { groupBy } from './digest/timeline.js';
 
 const PLOTTED_POINTS = 60;
@@ -39,6 +40,8 @@ export function comparisonOf(scene: Scene): Comparison {
   const symptoms = changed
     .filter(isSymptom)
     .sort((a, b) => SIGNAL_IDS.indexOf(a.signal) - SIGNAL_IDS.indexOf(b.signal));
+  const mayHang = scene.witnesses.some((witness) => unsyncedSince(witness) !== undefined);
+  const suspects = SUSPECTS.filter((signal) => signal !== 'fsync' || !mayHang);
   const period = plottedPeriod(scene, changed);
   const changeOf = ({ series, factor: _, ...row }: Row): SignalChange => {
     return { ...row, points: series === undefined ? [] : pointsOf(series, row.signal, period) };
@@ -46,7 +49,7 @@ export function comparisonOf(scene: Scene): Comparison {
   return {
     ...period,
     changes: [...symptoms, ...changed.filter((row) => !isSymptom(row))].map(changeOf),
-    normal: rows.filter((row) => SUSPECTS.includes(row.signal) && !hasChanged(row)).map(changeOf),
+    normal: rows.filter((row) => suspects.includes(row.signal) && !hasChanged(row)).map(changeOf),
   };
 }
 

@@ -6,7 +6,7 @@ import { either } from '../series/signals.js';
 import { Span } from '../series/span.js';
 import type { Tally } from '../slowness-facts.js';
 import type { Scene, Witness } from './causes/scene.js';
-import { clockText, durationText, many, namesText, shapeText } from './causes/wording.js';
+import { clockText, durationText, gapsText, many, namesText, shapeText } from './causes/wording.js';
 import { byCost, longestRequestIn, measureOf, merged, requestsIn } from './digest/tally.js';
 import { groupBy } from './digest/timeline.js';
 import { slowReadsOf } from './evidence/probes.js';
@@ -76,15 +76,21 @@ function elections({ witnesses, start }: Scene): string[] {
   const events = witnesses
     .flatMap((witness) => witness.events)
     .filter(({ formerLeaderId, end }) => formerLeaderId !== undefined && end >= start);
-  if (events.length === 0) return [];
+  if (events.length === 0) {
+    const scraped = witnesses.filter(
+      ({ source, span }) => source === 'history' && !span.hasRestart,
+    );
+    const count = Math.max(0, ...scraped.map(({ span }) => either(span.increase('elections'), 0)));
+    return count === 0 ? [] : [many(count, 'leader election')];
+  }
   const terms = groupBy(events, ({ term }) => term).length;
   const longest = Math.max(...events.map((event) => event.end - event.start));
   const leaderless = longest < 1000 ? '' : `; a member had no leader for ${durationText(longest)}`;
   return [`${many(terms, 'leader election')}${leaderless}`];
 }
 
-function coincidences({ start, end }: Scene, { name, events, span }: Witness): string[] {
-  const texts: string[] = [];
+function coincidences({ start, end }: Scene, { name, events, span, gaps }: Witness): string[] {
+  const texts = gaps.length === 0 ? [] : [`the metrics of ${name} have ${gapsText(gaps, start)}`];
   const snapshot = events.find(
     (event) => event.kind === 'snapshot' && Math.abs(start - event.start) <= SNAPSHOT_LEAD_MILLIS,
   );

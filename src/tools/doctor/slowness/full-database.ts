@@ -5,7 +5,8 @@ import type { Facts } from '../facts.js';
 import type { Cause, Incident } from '../incident.js';
 import { answering } from '../member-state.js';
 import { type Period, runsOf, spanOf } from '../series/runs.js';
-import { intervalsOf, Span } from '../series/span.js';
+import { intervalsOf, type Span } from '../series/span.js';
+import type { Step } from '../verdict.js';
 import { type Scene, sceneOf } from './causes/scene.js';
 import { durationText, namesText } from './causes/wording.js';
 import { comparisonOf } from './comparison.js';
@@ -14,6 +15,10 @@ import { reachesPresent } from './measured-periods.js';
 
 /** etcd refuses a write that would exceed the quota, so the file may stay a little below it. */
 const FULL_SHARE = 0.9;
+
+const END_ALARM: Step = {
+  text: 'Under a NOSPACE alarm, writes stay refused. With --endpoints, the doctor prints the command that ends it',
+};
 
 interface Refusal extends Period {
   readonly track: Track;
@@ -38,6 +43,7 @@ export function quotaIncidents(facts: Facts): Incident[] {
       end - start < 1000
         ? ''
         : ` for ${isUnfinished ? 'at least ' : ''}${durationText(end - start)}`;
+    const cause = causeOf(scene, run, hit);
     const unfinished = counted.length > 0 && reachesPresent(facts) ? 'ongoing' : 'unknown';
     return {
       start,
@@ -47,8 +53,10 @@ export function quotaIncidents(facts: Facts): Incident[] {
       members: hit.map(({ name }) => name),
       costMillis: end - start,
       comparison: comparisonOf(scene),
-      causes: [causeOf(scene, run, hit)],
-      effects: [`writes were refused with "database space exceeded"${duration}`],
+      causes: [cause],
+      effects: [
+        `writes were refused${cause.id === 'quota-full' ? ' with "database space exceeded"' : ''}${duration}`,
+      ],
       requests: [],
     };
   });
@@ -64,7 +72,11 @@ function loggedRefusals(facts: Facts): Refusal[] {
   );
 }
 
-/** "Too many requests" has the same code, so the database of some member must have been full too. */
+export function isFull(span: Span): boolean {
+  const quota = span.highest('quotaBytes');
+  return quota > 0 && span.highest('databaseBytes') >= FULL_SHARE * quota;
+}
+
 function countedRefusals(facts: Facts): Refusal[] {
   const { start = 0, end = 0 } = facts.history ?? {};
   const tracks = tracksOf(facts);
@@ -75,16 +87,18 @@ function countedRefusals(facts: Facts): Refusal[] {
     return runsOf(refusing).flatMap((run) => {
       const period = spanOf(run);
       const full = tracks
-        .flatMap(
-          ({ history }) => (history && Span.over(history, period.start - 1, period.end)) ?? [],
+        .flatMap(({ history }) =>
+          history ? intervalsOf(history, period.start - 1, period.end) : [],
         )
-        .find((span) => span.highest('databaseBytes') >= FULL_SHARE * span.highest('quotaBytes'));
-      if (full === undefined) return [];
+        .find(isFull);
+      const refusesMost = (span: Span): boolean =>
+        span.increase('refusedWrites') > span.increase('writes') / 2;
+      if (full === undefined && !run.some(refusesMost)) return [];
       const isUnfinished = run.at(-1) === spans.at(-1);
       return {
         ...period,
         track,
-        quotaBytes: full.highest('quotaBytes'),
+        quotaBytes: full?.highest('quotaBytes') ?? 0,
         isLogged: false,
         isUnfinished,
       };
@@ -92,8 +106,23 @@ function countedRefusals(facts: Facts): Refusal[] {
   });
 }
 
-function causeOf({ witnesses }: Scene, run: readonly Refusal[], hit: readonly Track[]): Cause {
+function causeOf(
+  { witnesses, facts }: Scene,
+  run: readonly Refusal[],
+  hit: readonly Track[],
+): Cause {
   const quota = Math.max(...run.map(({ quotaBytes }) => quotaBytes));
+  const steps =
+    facts.servers.length === 0 && run.some(({ isUnfinished }) => isUnfinished) ? [END_ALARM] : [];
+  if (quota === 0 && run.every(({ isLogged }) => !isLogged)) {
+    return {
+      id: 'failing-requests',
+      title: `${namesText(hit)} refused most writes, and the evidence does not show why`,
+      confidence: 'unknown',
+      evidence: ['candidates: an earlier NOSPACE alarm that was not disarmed, "too many requests"'],
+      next: steps,
+    };
+  }
   const wasNeverCompacted = witnesses.some(
     ({ span }) => (span.levels('compactRevision')[0] ?? 1) <= 0,
   );
@@ -111,6 +140,9 @@ function causeOf({ witnesses }: Scene, run: readonly Refusal[], hit: readonly Tr
       `${namesText(hit)} ${seen}`,
       ...(wasNeverCompacted ? ['its history had never been compacted'] : []),
     ],
-    next: [{ text: `Find what fills the database with \`etcdkit data du\`, and ${compact}` }],
+    next: [
+      ...steps,
+      { text: `Find what fills the database with \`etcdkit data du\`, and ${compact}` },
+    ],
   };
 }

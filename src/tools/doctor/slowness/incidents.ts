@@ -4,7 +4,7 @@ import type { Facts } from '../facts.js';
 import type { Incident } from '../incident.js';
 import { sum } from '../series/numbers.js';
 import { overlapOf, type Period, spanOf } from '../series/runs.js';
-import { either, SIGNALS, stalledFsyncsIn } from '../series/signals.js';
+import { either, SIGNALS, stalledFsyncsIn, stalledSecondsIn } from '../series/signals.js';
 import { Span } from '../series/span.js';
 import type { Episode } from '../slowness-facts.js';
 import { explain } from './causes/explain.js';
@@ -200,9 +200,12 @@ function incidentsSinceStart(facts: Facts): Incident[] {
     if (totals === undefined || !hasSuffered(totals, server === undefined)) return [];
     const slow = either(totals.increase('slowRequests'), 0);
     const stalls = either(stalledFsyncsIn(totals), 0);
-    const fsyncs = stalls === 0 ? '' : ` and ${many(stalls, 'WAL fsync')} of over 1 s`;
+    const counts = [
+      slow > 0 && many(slow, 'slow request'),
+      stalls > 0 && `${many(stalls, 'WAL fsync')} of over 1 s`,
+    ].filter(Boolean);
     const uptime = totals.seconds > 0 ? ` in the ${durationText(1000 * totals.seconds)}` : '';
-    const effect = `${name} has counted ${many(slow, 'slow request')}${fsyncs}${uptime} since it started`;
+    const effect = `${name} has counted ${counts.join(' and ') || 'slow WAL fsyncs'}${uptime} since it started`;
     const costMillis =
       1000 * Math.max(either(slowSecondsIn(totals), (slow * SLOW_MILLIS) / 1000), stalls, 1);
     return { name, effect, costMillis, start: either(totals.start, totals.end), end: totals.end };
@@ -236,7 +239,7 @@ function hasSuffered(totals: Span, isSaved: boolean): boolean {
   return (
     slow >= Math.max(MIN_SLOW_SINCE_START, NOTABLE_SHARE * requests) ||
     (slow > 0 && totals.increase('defragmentationSeconds') >= Math.max(1, days)) ||
-    (wasInUse && stalledFsyncsIn(totals) >= Math.max(2, days)) ||
+    (wasInUse && stalledSecondsIn(totals) >= Math.max(2, days)) ||
     (isSaved && hasSlowSyncs(totals))
   );
 }

@@ -13,6 +13,8 @@ export interface Lanes extends Period {
     readonly track: Track;
     /** When its source begins. */
     readonly firstTime: number;
+    /** When its metrics end. A log may be silent for any time. */
+    readonly lastTime?: number;
     readonly counts: readonly number[];
   }[];
 }
@@ -55,7 +57,12 @@ function measuredLanes(facts: Facts): Lanes {
     const { history } = track;
     return history === undefined
       ? []
-      : { track, firstTime: history.times[0] ?? 0, counts: countsOf(history) };
+      : {
+          track,
+          firstTime: history.times[0] ?? 0,
+          lastTime: history.times.at(-1) ?? 0,
+          counts: countsOf(history),
+        };
   });
   return { ...period, lanes };
 }

@@ -7,11 +7,12 @@ import { sum } from '../series/numbers.js';
 import { spanOf } from '../series/runs.js';
 import type { Column } from '../series/series.js';
 import { either, SIGNALS } from '../series/signals.js';
-import { intervalsOf, Span } from '../series/span.js';
+import { gapsAmong, intervalsOf, Span } from '../series/span.js';
 import type { Verdict } from '../verdict.js';
 import { barLines, tableLines } from './bars.js';
 import {
   durationText,
+  gapsText,
   many,
   momentText,
   namesText,
@@ -93,7 +94,7 @@ function headlineOf(facts: Facts, incidents: readonly Incident[]): string {
   const sources = [slowness ? 'server logs' : [], history ? 'metrics' : []].flat().join(' and ');
   let state = ['It is over.', 'Both are over.'][incidents.length - 1] ?? 'All are over.';
   if (count('unknown') > 0)
-    state = `No later ${slowness ? 'line' : 'scrape'} shows whether ${incidents.length > 1 ? 'the last one' : 'it'} is over.`;
+    state = `No later ${slowness ? 'line' : 'scrape in this period'} shows whether ${incidents.length > 1 ? 'the last one' : 'it'} is over.`;
   if (count('ongoing') > 0) state = `${many(count('ongoing'), 'is', 'are')} still going on.`;
   const zone = /[+-]\d\d:\d\d$/.exec(timeText(end))?.[0] ?? '';
   return `${many(incidents.length, 'incident')} in ${durationText(end - start)} of ${sources}. ${state} Times are in UTC${zone}.`;
@@ -199,6 +200,7 @@ function metricsRemarks(facts: Facts, isCalm: boolean): string[] {
       countOf('elections'),
       restarts.at(-1),
     ];
+    const gaps = gapsAmong(intervals, facts.history);
     const parts = [
       isCalm &&
         !history &&
@@ -208,6 +210,7 @@ function metricsRemarks(facts: Facts, isCalm: boolean): string[] {
       isCalm && elections > 0 && many(elections, 'change of leader', 'changes of leader'),
       last &&
         `${many(restarts.length, 'restart')}, the last at ${momentText(1000 * last.highest('startTime'), facts.atMillis)}`,
+      gaps.length > 0 && gapsText(gaps, facts.atMillis),
     ].filter(Boolean);
     return parts.length === 0 ? [] : `The metrics of ${name} show ${parts.join(', ')}.`;
   });

@@ -6,8 +6,16 @@ import { SIGNALS } from '../../series/signals.js';
 import type { Tally } from '../../slowness-facts.js';
 import { byCost, measureOf, merged } from '../digest/tally.js';
 import { hadFastDisk } from './disk.js';
-import { MAJOR_SHARE, type Scene, shareOf, type Witness, wasBusy, wasIdle } from './scene.js';
-import { many, namesText, rangeText, shapeText } from './wording.js';
+import {
+  MAJOR_SHARE,
+  type Scene,
+  shareOf,
+  unsyncedSince,
+  type Witness,
+  wasBusy,
+  wasIdle,
+} from './scene.js';
+import { clockText, many, namesText, rangeText, shapeText } from './wording.js';
 
 /** Requests only waited if Raft took this part of their time. */
 const WAITING_SHARE = 0.8;
@@ -59,11 +67,17 @@ function suspectRequests(scene: Scene, { shapes }: Tally): string[] {
     );
 }
 
-/** Returns what a member has logged that narrows the search, but has several possible causes. */
-function clues(scene: Scene, { name, tally }: Witness): string[] {
+/** Returns what narrows the search, but has several possible causes. */
+function clues(scene: Scene, witness: Witness): string[] {
+  const { name, tally } = witness;
+  const unsynced = unsyncedSince(witness);
   const gaps = measureOf(tally, 'heartbeatGap');
   const timeouts = measureOf(tally, 'peerTimeout').count;
   const texts: string[] = [];
+  if (unsynced !== undefined)
+    texts.push(
+      `${name} completed no WAL fsync after ${clockText(unsynced)}: its disk hung, or it got no entries`,
+    );
   if (shareOf(scene, gaps.total) >= MAJOR_SHARE) {
     texts.push(
       `${name}, the leader, sent no heartbeat for ${rangeText(gaps)}, ${many(gaps.count, 'time')}`,

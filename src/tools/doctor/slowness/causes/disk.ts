@@ -2,7 +2,8 @@
 
 import { moveLeaderSteps } from '../../rejoin-steps.js';
 import { CHANGE_FACTOR } from '../../series/baseline.js';
-import { either, SIGNALS, stalledFsyncsIn } from '../../series/signals.js';
+import { sum } from '../../series/numbers.js';
+import { either, SIGNALS, stalledFsyncsIn, stalledSecondsIn } from '../../series/signals.js';
 import type { Step } from '../../verdict.js';
 import { measureOf } from '../digest/tally.js';
 import { pausesOf } from '../evidence/probes.js';
@@ -15,6 +16,7 @@ import {
   measuredShare,
   type Scene,
   shareOf,
+  unsyncedSince,
   type Witness,
   wasIdle,
 } from './scene.js';
@@ -66,7 +68,9 @@ export const slowDisk: Detector = (scene, found) => {
 };
 
 /** Whether a member's syncs were measured, and were as fast as on a sound disk. */
-export function hadFastDisk({ span, during }: Witness): boolean {
+export function hadFastDisk(witness: Witness): boolean {
+  const { span, during } = witness;
+  if (unsyncedSince(witness) !== undefined) return false;
   // With --unsafe-no-fsync there are commits, but no fsyncs.
   const hadFastFsyncs =
     span.increase('fsyncSeconds') <= SIGNALS.fsync.floor * span.increase('fsyncs');
@@ -96,9 +100,13 @@ function slowFsyncs(scene: Scene, witness: Witness): Sign[] {
     return [{ witness, text, share, wasRunning }];
   const stalls = stalledFsyncsIn(span);
   if (!(stalls > 0)) return [];
-  const counted = `${many(stalls, 'WAL fsync')} took over 1 s${whenText(witness)}`;
+  const seconds = Math.max(
+    stalledSecondsIn(span),
+    sum(witness.intervals.map((each) => either(stalledSecondsIn(each), 0))),
+  );
+  const counted = `${many(stalls, 'WAL fsync')} took over 1 s${whenText(witness)}, at least ${durationText(1000 * seconds)} in all`;
   return [
-    { witness, text: counted, share: measuredShare(scene, witness, stalls), wasRunning: false },
+    { witness, text: counted, share: measuredShare(scene, witness, seconds), wasRunning: false },
   ];
 }
 

@@ -1,7 +1,10 @@
 /** Finds a missing quorum behind an incident. */
 
+import { sum } from '../../series/numbers.js';
+import { spanOf } from '../../series/runs.js';
 import { RESTART_MILLIS } from '../digest/severity.js';
-import type { Detector, Explanation, Witness } from './scene.js';
+import type { Detector, Explanation } from './scene.js';
+import { MINOR_SHARE, shareOf } from './scene.js';
 import { clockText, durationText, namesText } from './wording.js';
 
 /** Requests pile up until the leader steps down, and while the new member catches up. */
@@ -31,27 +34,37 @@ export const secondVoter: Detector = ({ facts, start, end, witnesses }) =>
   });
 
 /** Names the members whose metrics show no leader for longer than any election takes. */
-export const noLeader: Detector = ({ witnesses }, found) => {
-  const millisOf = ({ span, source }: Witness): number => {
-    const levels = source === 'history' ? span.levels('hasLeader') : [];
+export const noLeader: Detector = (scene) => {
+  const outages = scene.witnesses.flatMap((witness) => {
     // One scrape may have hit an election, so only the time between two of them counts.
-    const intervals = levels.filter((level, at) => level === 0 && levels[at - 1] === 0).length;
-    return (1000 * span.seconds * intervals) / levels.length;
-  };
-  const members = witnesses.filter((witness) => millisOf(witness) >= RESTART_MILLIS);
-  if (members.length === 0 || found.length > 0) return [];
+    const spans = witness.intervals.filter((span) =>
+      span.holdsAtEnds('hasLeader', (value) => value === 0),
+    );
+    // The causes of an ongoing incident are verdicts, and this one says that the cluster is down.
+    if (scene.isOngoing && witness.history?.readings.hasLeader?.at(-1) !== 0) return [];
+    const millis = 1000 * sum(spans.map(({ seconds }) => seconds));
+    return millis < RESTART_MILLIS ? [] : { witness, millis, ...spanOf(spans) };
+  });
+  if (outages.length === 0) return [];
+  const members = outages.map(({ witness }) => witness);
+  const recovery =
+    scene.facts.servers.length > 0
+      ? ''
+      : '. While it lasts, the doctor prints the steps to recover if you add --endpoints';
   return [
     {
       id: 'quorum-lost',
       title: `${namesText(members)} reached no quorum`,
       confidence: 'likely',
       at: members,
-      evidence: members.map(
-        (each) => `${each.name} had no leader for about ${durationText(millisOf(each))}`,
+      isMinor: outages.every(({ millis }) => shareOf(scene, millis) < MINOR_SHARE),
+      evidence: outages.map(
+        ({ witness, millis, start, end }) =>
+          `${witness.name} had no leader for ${durationText(millis)}, between ${clockText(start)} and ${clockText(end)}`,
       ),
       next: [
         {
-          text: 'Check whether the other members ran at that time, and could be reached at their peer ports',
+          text: `Check whether the other members ran, and could be reached at their peer ports${recovery}`,
         },
       ],
     },

@@ -42,8 +42,9 @@ export const slowNetwork: Detector = (scene, found) => {
   const { witnesses } = scene;
   // etcd times a request to its peer, which is also slow if either process is busy or paused.
   const isDistorted =
-    witnesses.some((each) => wasBusy(scene, each) || hadLateHeartbeats(each)) ||
-    found.some(({ id }) => id === 'member-paused');
+    witnesses.some(
+      (each) => wasBusy(scene, each) || hadLateHeartbeats(each) || each.gaps.length > 0,
+    ) || found.some(({ id }) => id === 'member-paused');
   const links = witnesses.map(linksOf).filter(({ witness, seconds }) => {
     const usual = witness.before.roundTrip;
     // A distance that is always there explains nothing new.

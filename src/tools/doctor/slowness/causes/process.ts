@@ -132,8 +132,10 @@ export const crashedMember: Detector = (scene) =>
     const { name, memberId, events } = witness;
     const crash = events.find(({ kind, end }) => kind === 'crash' && end >= scene.start);
     if (crash === undefined || memberId === undefined) return [];
-    const replacesIt = ({ formerLeaderId, end }: MemberEvent): boolean =>
-      formerLeaderId === memberId && end >= Math.max(crash.start, scene.start);
+    const replacesIt = ({ formerLeaderId, start, end }: MemberEvent): boolean =>
+      formerLeaderId === memberId &&
+      start <= crash.end + RESTART_MILLIS &&
+      end >= Math.max(crash.start, scene.start);
     if (!scene.witnesses.some((each) => each.events.some(replacesIt))) return [];
     return {
       id: 'member-crashed',

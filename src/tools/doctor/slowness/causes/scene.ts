@@ -6,7 +6,7 @@ import { CHANGE_FACTOR, valuesBefore } from '../../series/baseline.js';
 import { overlapOf, type Period } from '../../series/runs.js';
 import type { Series } from '../../series/series.js';
 import { either, type SignalId, type Values, valuesBy } from '../../series/signals.js';
-import { Span } from '../../series/span.js';
+import { gapsAmong, intervalsOf, Span } from '../../series/span.js';
 import type { Episode, MemberEvent, Tally } from '../../slowness-facts.js';
 import { emptyTally } from '../digest/tally.js';
 import { isAlone, type Track, tracksOf } from '../evidence/tracks.js';
@@ -34,6 +34,9 @@ export interface Witness extends Track {
   /** The metrics that cover the incident best, and where they are from. */
   readonly span: Span;
   readonly source: 'history' | 'sample' | 'totals' | undefined;
+  /** The times between its scrapes during the incident, and those of them that are gaps. */
+  readonly intervals: readonly Span[];
+  readonly gaps: readonly Span[];
   readonly during: Values;
   /** Only a history tells what was usual. */
   readonly before: Values;
@@ -46,6 +49,7 @@ export interface Scene {
   /** For how long the member that was hit hardest was slow. */
   readonly costMillis: number;
   readonly witnesses: readonly Witness[];
+  readonly isOngoing: boolean;
   /** Whether the cluster is known to have only one member. */
   readonly isAlone: boolean;
 }
@@ -72,6 +76,7 @@ export function sceneOf(
     const log = facts.slowness?.members[logAt];
     const tally = tallies.find(({ member }) => member === logAt);
     const { span, source } = bestSpan(track, episode, isLive);
+    const intervals = history === undefined ? [] : intervalsOf(history, start, end);
     return {
       ...track,
       // A member that is well logs nothing, so its last line may be older than the incident.
@@ -82,11 +87,13 @@ export function sceneOf(
       live: isLive ? server : undefined,
       span,
       source,
+      intervals,
+      gaps: gapsAmong(intervals, facts.history),
       during: valuesBy(({ valueIn }) => valueIn(span)),
       before: history === undefined ? NO_VALUES : valuesBefore(history, start, end),
     };
   });
-  return { facts, start, end, costMillis, witnesses, isAlone: isAlone(facts) };
+  return { facts, start, end, costMillis, witnesses, isOngoing: isLive, isAlone: isAlone(facts) };
 }
 
 function bestSpan(
@@ -142,6 +149,12 @@ export function wasBusy(scene: Scene, witness: Witness): boolean {
 
 export function wasIdle(scene: Scene, witness: Witness): boolean {
   return addedCores(scene, witness) < BUSY_CORES;
+}
+
+/** Returns since when a member that used to sync has completed no fsync. A mean does not show that. */
+export function unsyncedSince({ intervals, before, during }: Witness): number | undefined {
+  const last = intervals.findLastIndex((span) => span.increase('fsyncs') !== 0);
+  return Number.isNaN(either(before.fsync, during.fsync)) ? undefined : intervals[last + 1]?.start;
 }
 
 /** Whether one of the causes was measured at a member. */

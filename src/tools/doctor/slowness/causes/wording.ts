@@ -4,6 +4,7 @@ import { nounFor } from '../../../../base/counted.js';
 import { humanizeBytes } from '../../../../base/go-format.js';
 import { directoryOf, resourceAt } from '../../../decoding/object-key.js';
 import { timeText } from '../../../sources/time/moment.js';
+import type { Period } from '../../series/runs.js';
 import type { Signal } from '../../series/signals.js';
 import type { Durations, Operation, RequestShape } from '../../slowness-facts.js';
 import { REGISTRY_PREFIXES } from '../digest/request-text.js';
@@ -95,4 +96,11 @@ export function valueText(value: number, unit: Signal['unit']): string {
   if (unit === 'share') return `${Math.round(100 * Math.min(value, 1))}%`;
   const digits = value < 1 ? 2 : value < 10 ? 1 : 0;
   return value.toLocaleString('en-US', { maximumFractionDigits: digits });
+}
+
+/** Describes the times without scrapes, in which a member may have been down or frozen. */
+export function gapsText(gaps: readonly Period[], beside: number): string {
+  const { start, end } = gaps.reduce((a, b) => (b.end - b.start > a.end - a.start ? b : a));
+  const count = gaps.length === 1 ? 'a gap' : `${gaps.length} gaps, the longest`;
+  return `${count} of ${durationText(end - start)} from ${momentText(start, beside)}`;
 }

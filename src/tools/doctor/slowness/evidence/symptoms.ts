@@ -1,7 +1,7 @@
 /** Says from a member's metrics whether its clients suffered, and for how long. */
 
 import type { ServerFacts } from '../../facts.js';
-import { either, SIGNALS, stalledFsyncsIn } from '../../series/signals.js';
+import { either, SIGNALS, stalledSecondsIn } from '../../series/signals.js';
 import { Span } from '../../series/span.js';
 import { BRIEF } from '../digest/severity.js';
 import { pausesOf, SLOW_MILLIS, slowReadsOf } from './probes.js';
@@ -84,7 +84,7 @@ export function slowSecondsIn(span: Span): number {
     timeOf(slow, reads),
     failures >= MIN_FAILURES ? timeOf(failures, calls) : 0,
     hasLongRequests ? span.increase('requestSeconds') : 0,
-    hasSlowSyncs(span) ? span.increase('fsyncSeconds') : stalledFsyncsIn(span),
+    hasSlowSyncs(span) ? span.increase('fsyncSeconds') : stalledSecondsIn(span),
     slow > 0 ? span.increase('defragmentationSeconds') : 0,
     isCutOff || isStarved ? seconds : 0,
   ];

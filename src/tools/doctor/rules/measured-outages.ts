@@ -1,0 +1,59 @@
+/** The doctor's rule for outages with which a member's metrics end, if no member says how it is now. */
+
+import { humanizeBytes } from '../../../base/go-format.js';
+import type { Facts } from '../facts.js';
+import { answering } from '../member-state.js';
+import { intervalsOf, type Span } from '../series/span.js';
+import { durationText, many } from '../slowness/causes/wording.js';
+import { type Track, tracksOf } from '../slowness/evidence/tracks.js';
+import { isFull } from '../slowness/full-database.js';
+import { reachesPresent } from '../slowness/measured-periods.js';
+import type { Step, SymptomRule, Verdict } from '../verdict.js';
+
+/** The kubelet waits up to five minutes before each start. An upgrade takes one or two restarts. */
+const LOOP = { restarts: 4, withinMillis: 25 * 60_000, lastWithinMillis: 6 * 60_000 };
+
+const ASK_CLUSTER: Step = { text: 'Run the doctor against the cluster for the steps that end it' };
+
+export const measuredOutages: SymptomRule = (facts, earlier) =>
+  (answering(facts).length > 0 ? [] : tracksOf(facts))
+    .flatMap((track) => [
+      ...restartLoop(facts, track),
+      ...(track.totals ? savedOutage(track.name, track.totals) : []),
+    ])
+    .filter(({ id }) => earlier.every((verdict) => verdict.id !== id));
+
+function restartLoop(facts: Facts, { name, history, logAt }: Track): Verdict[] {
+  const now = facts.atMillis;
+  // A log says why each run ended, and has rules of its own.
+  if (history === undefined || logAt !== undefined || !reachesPresent(facts)) return [];
+  const restarts = intervalsOf(history, now - LOOP.withinMillis, now).filter(
+    ({ hasRestart }) => hasRestart,
+  );
+  const age = now - (restarts.at(-1)?.end ?? 0);
+  if (restarts.length < LOOP.restarts || age > LOOP.lastWithinMillis) return [];
+  return [
+    {
+      id: 'restart-loop',
+      title: `${name} starts again and again`,
+      evidence: [
+        `its metrics show ${many(restarts.length, 'restart')} in ${durationText(now - (restarts[0]?.start ?? now))}, the last about ${durationText(age)} ago`,
+      ],
+      next: [{ text: `The server log of ${name} says how each run ended: add it with --log` }],
+    },
+  ];
+}
+
+function savedOutage(name: string, totals: Span): Verdict[] {
+  if (totals.highest('hasLeader') === 0) {
+    const title = `${name} had no leader when its metrics were saved`;
+    return [
+      { id: 'quorum-lost', title, evidence: ['etcd_server_has_leader is 0'], next: [ASK_CLUSTER] },
+    ];
+  }
+  const [size, quota] = [totals.highest('databaseBytes'), totals.highest('quotaBytes')];
+  if (!isFull(totals) || !(size >= quota || totals.increase('refusedWrites') > 0)) return [];
+  const title = `The database of ${name} was full when its metrics were saved`;
+  const evidence = [`it had ${humanizeBytes(size)}, and a quota of ${humanizeBytes(quota)}`];
+  return [{ id: 'quota-full', title, evidence, next: [ASK_CLUSTER] }];
+}
