@@ -2,16 +2,7 @@
 
 import { type Prometheus, startPrometheus } from '../../support/prometheus.js';
 import type { Site } from '../outages/site.js';
-
-/** The successful scrapes of one member. */
-interface MemberHistory {
-  readonly times: readonly number[];
-  /** By the key on a page of `/metrics`: a value or null for each time, or one value for all. */
-  readonly values: Readonly<Record<string, number | readonly (number | null)[]>>;
-}
-
-/** By the member's name. */
-export type History = Readonly<Record<string, MemberHistory>>;
+import type { History } from './recordings.js';
 
 interface RawSeries {
   readonly metric: Readonly<Record<string, string>>;
@@ -40,7 +31,7 @@ export async function startScraping(site: Site, intervalMillis: number): Promise
 }
 
 export async function fetchHistory(prometheus: Prometheus): Promise<History> {
-  const history: Record<string, MemberHistory> = {};
+  const history: Record<string, History[string]> = {};
   for (const up of await rawSeries(prometheus, 'up')) {
     const { instance = '' } = up.metric;
     const seconds = up.values.filter(([, value]) => value === '1').map(([time]) => time);

@@ -6,11 +6,16 @@ import { shownIncidents } from '../../../src/tools/doctor/slowness/summary.js';
 import { cluster } from '../../tools/doctor/facts.js';
 import { factsOfLogs } from '../../tools/doctor/slow-logs.js';
 import { type Look, type Recording, scrapesOf } from './recordings.js';
-import type { Scenario } from './table.js';
 
 const HOUR_MILLIS = 3_600_000;
 /** These verdicts report an effect of any fault, and make no claim about its cause. */
 const SYMPTOMS = ['slow-requests', 'failing-requests', 'slow-watchers', 'no-answer', 'incomplete'];
+
+/** What a scenario has injected. */
+interface Truth {
+  readonly causes: readonly Cause['id'][];
+  readonly culprit?: RegExp;
+}
 
 /** The sources that the doctor is given. */
 interface Sources {
@@ -121,14 +126,14 @@ export function causesIn(facts: Facts): Cause[] {
 }
 
 /** Whether the injected faults, all of them, come first. */
-export function namesCauseFirst({ causes, culprit }: Scenario, found: readonly Cause[]): boolean {
+export function namesCauseFirst({ causes, culprit }: Truth, found: readonly Cause[]): boolean {
   const first = found.slice(0, causes.length);
   const hasCulprit = culprit?.test(first[0]?.title ?? '') ?? true;
   return hasCulprit && causes.every((id) => first.some((cause) => cause.id === id));
 }
 
 /** Returns the causes that were named, also as likely or in second place, and were not injected. */
-export function wrongCauses({ causes }: Scenario, found: readonly Cause[]): Cause[] {
+export function wrongCauses({ causes }: Truth, found: readonly Cause[]): Cause[] {
   // A defragmentation is staged with delayed syncs, so there the disk is slow too.
   const right = [
     ...causes,

@@ -7,7 +7,6 @@ import { totalWhere } from '../../../src/tools/doctor/series/metrics.js';
 import { READINGS } from '../../../src/tools/doctor/series/readings.js';
 import type { Scrape } from '../../../src/tools/doctor/series/series.js';
 import { fixturePath } from '../../support/fixtures.js';
-import type { History } from './history.js';
 
 const DIRECTORY = fixturePath('slowness');
 const RUNTIME_METRIC = /^(go|nodejs|promhttp)_(?!sched_gomaxprocs_threads)/;
@@ -15,6 +14,16 @@ const BUCKET = /^\w+_bucket\{/;
 const TELLING_BUCKET =
   /_((wal_fsync|backend_commit|request|range)_duration|round_trip_time)_seconds_bucket\{/;
 const INTERNAL_BUCKET = /^etcd_(debugging|snap)_\w+_bucket\{/;
+
+/** The successful scrapes of one member. */
+interface MemberHistory {
+  readonly times: readonly number[];
+  /** By the key on a page of `/metrics`: a value or null for each time, or one value for all. */
+  readonly values: Readonly<Record<string, number | readonly (number | null)[]>>;
+}
+
+/** By the member's name. */
+export type History = Readonly<Record<string, MemberHistory>>;
 
 /** What the doctor could see at one moment. */
 export interface Look {
