@@ -17,7 +17,7 @@ const COMMITS = 'etcd_disk_backend_commit_duration_seconds';
 const CALLS = 'grpc_server_started_total';
 const MESSAGES = 'grpc_server_msg_sent_total';
 const READS = ['Range', 'RangeStream'];
-const WRITES = ['Put', 'Txn', 'DeleteRange'];
+const PUTS = ['Put', 'Txn'];
 
 function counter(metric: string, labels: ReadingDefinition['labels'] = {}): ReadingDefinition {
   return { metric, isCounter: true, labels };
@@ -31,7 +31,7 @@ export const READINGS = {
   startTime: gauge('process_start_time_seconds'),
 
   reads: counter(CALLS, { grpc_method: READS }),
-  writes: counter(CALLS, { grpc_method: WRITES }),
+  writes: counter(CALLS, { grpc_method: [...PUTS, 'DeleteRange'] }),
   logins: counter(CALLS, { grpc_method: ['Authenticate'] }),
   leaseGrants: counter(CALLS, { grpc_method: ['LeaseGrant'] }),
   watchMessages: counter(MESSAGES, { grpc_method: ['Watch'] }),
@@ -43,7 +43,6 @@ export const READINGS = {
   events: counter('etcd_debugging_mvcc_events_total'),
   expiredLeases: counter('etcd_debugging_server_lease_expired_total'),
   puts: counter('etcd_mvcc_put_total'),
-  keys: gauge('etcd_debugging_mvcc_keys_total'),
   deletes: counter('etcd_mvcc_delete_total'),
   rangeSeconds: counter('etcd_server_range_duration_seconds_sum'),
 
@@ -71,12 +70,13 @@ export const READINGS = {
   defragmentationSeconds: counter('etcd_disk_backend_defrag_duration_seconds_sum'),
 
   slowRequests: counter('etcd_server_slow_apply_total'),
+  // Each pair of method and code is a series that Prometheus must read, so rare ones are left out.
   failedRequests: counter('grpc_server_handled_total', {
-    grpc_method: [...READS, ...WRITES, 'Authenticate'],
+    grpc_method: [...READS, ...PUTS],
     grpc_code: ['Canceled', 'DeadlineExceeded', 'Unavailable'],
   }),
   refusedWrites: counter('grpc_server_handled_total', {
-    grpc_method: WRITES,
+    grpc_method: PUTS,
     grpc_code: ['ResourceExhausted'],
   }),
   timedRequests: counter('etcd_server_request_duration_seconds_count'),
