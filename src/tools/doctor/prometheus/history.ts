@@ -79,8 +79,10 @@ async function readHistory(
     const end = Math.min(source.period.until ?? facts.atMillis, facts.atMillis);
     const start = source.period.since ?? end - DEFAULT_PERIOD_MILLIS;
     if (start >= end) throw new ToolError('failed', 'the period is empty, or in the future');
-    const step = 1000 * Math.ceil((end - start) / DISCOVERY_POINTS / 1000);
-    const coarse = { start: end - step * Math.floor((end - start) / step), end, step };
+    // A shorter search might lie between two scrapes.
+    const searched = Math.max(end - start, LOOKBACK_MILLIS);
+    const step = 1000 * Math.ceil(searched / DISCOVERY_POINTS / 1000);
+    const coarse = { start: end - step * Math.floor(searched / step), end, step };
     const clusters = await findClusters(api, coarse, source.selector);
     if (clusters.length === 0) {
       const series = `${HAS_LEADER}{${source.selector}}`.replace(/\{\}$/, '');
