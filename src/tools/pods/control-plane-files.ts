@@ -56,7 +56,11 @@ export async function addControlPlane(
   reader: TreeReader,
   staticPods: string,
 ): Promise<ControlPlane> {
-  const [first = staticPods] = manifestsIn({ isFile, isDirectory }, resolve(staticPods));
+  // The directory may have been moved away or deleted, while the files beside it still change.
+  const isOrWasDirectory = (path: string): boolean =>
+    isDirectory(path) || (basename(path) === 'manifests' && !isFile(path));
+  const node = { isFile, isDirectory: isOrWasDirectory };
+  const [first = staticPods] = manifestsIn(node, resolve(staticPods));
   if (distributionOf(first) === 'rancher') {
     await addRancherServer(reader, join(dirname(first), '..', '..'));
     return { pods: 0 };

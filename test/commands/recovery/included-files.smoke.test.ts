@@ -14,10 +14,11 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TreeReader } from '../../../src/base/platform/files/read-tree.js';
 import { IS_WINDOWS } from '../../../src/base/platform/system.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
-import { storeArchive } from '../../../src/tools/backup/included/archive.js';
+import { ARCHIVE_LIMITS, storeArchive } from '../../../src/tools/backup/included/archive.js';
 import { Inclusion } from '../../../src/tools/backup/included/inclusion.js';
 import { DAY } from '../../../src/tools/backup/period.js';
 import { openStore } from '../../../src/tools/backup/stores/open-store.js';
+import { addControlPlane } from '../../../src/tools/pods/control-plane-files.js';
 import { expectRefusal, run, succeed } from '../../safety/support.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { tempDir } from '../../support/temp-dir.js';
@@ -332,6 +333,17 @@ describe.skipIf(IS_WINDOWS)('backup follow', () => {
     });
     expect(readFileSync(node.path('etc/kubernetes/admin.conf'), 'utf8')).toBe('renewed');
     expect(contentsOf(node.root).var).toEqual(before.var);
+  });
+
+  it.each([
+    ['manifests', true],
+    ['mistyped', false],
+  ])('reads the files beside a missing directory "%s": %s', async (name, areRead) => {
+    const root = await tempDir();
+    put(`${root}/admin.conf`, 'renewed');
+    const reader = new TreeReader(ARCHIVE_LIMITS);
+    await addControlPlane(reader, `${root}/${name}`);
+    expect([reader.tree.files.length, reader.problems.size]).toEqual([areRead ? 1 : 0, 1]);
   });
 
   it('keeps a deleted file when another changes, and prints a command for the files of a time', async () => {
