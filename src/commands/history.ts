@@ -58,13 +58,14 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     (flags.prefix === true || !Object.keys(OBJECT_FLAGS).some((name) => given.has(name)));
 
   protected override async execute(input: HistoryInput): Promise<void> {
+    const { flags } = input;
     const { terminal } = this;
     const asked = historyArguments(input);
     const { names, selection } = asked;
-    const flags = { ...input.flags, rev: asked.end.revision ?? 0 };
     const format = this.requireFormat();
     const reading = { readsChanges: true, state: asked.end };
-    const { request, wanted } = await stateRequest(names, { terminal, flags, format }, reading);
+    const atEnd = { terminal, format, flags: { ...flags, rev: asked.end.revision ?? 0 } };
+    const { request, wanted } = await stateRequest(names, atEnd, reading);
     const decoding = await decodeOptions(flags);
     const isForPerson = format === 'simple' && terminal.outIsTerminal === true;
     const layout = historyLayout(input, asked, wanted, isForPerson);
