@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, readFileSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { amendManifest } from '../../../src/tools/backup/catalog.js';
 import { DAY } from '../../../src/tools/backup/period.js';
 import { openStore } from '../../../src/tools/backup/stores/open-store.js';
@@ -15,13 +16,15 @@ async function scene() {
   const root = await tempDir();
   const store = join(root, 'store');
   const member = await backedUpMember(store);
+  let savedMillis = 0;
   return {
     ...member,
     root,
     store,
     /** Saves a snapshot that is some days old, which the file or a heartbeat in it may show. */
     async snapshot(days = 0, shownBy = 'file', of = member) {
-      const time = new Date(Date.now() - days * DAY + (days === 0 ? 1000 : 0));
+      savedMillis = Date.now();
+      const time = new Date(savedMillis - days * DAY + (days === 0 ? 1000 : 0));
       const spec = { holderIdentity: 'cp1', renewTime: time };
       if (shownBy === 'lease')
         await of.client.put(
@@ -33,6 +36,12 @@ async function scene() {
       await succeed(`snapshot save ${path} --endpoints=${of.endpoint}`);
       if (shownBy === 'file') utimesSync(path, time, time);
       return { path, revision };
+    },
+    /** Checks the store's age as of the last snapshot, however long the test has taken since. */
+    checkAge() {
+      // A lease dates its snapshot 500 ms early, and a repeated import 1 ms late.
+      const clock = vi.spyOn(nodeClock, 'wallMillis').mockReturnValue(savedMillis + 250);
+      return run(`backup list ${store} --max-age=1d`).finally(() => clock.mockRestore());
     },
     add: (path: string, flags = '') => run(`backup run --from=${path} --to=${store} ${flags}`),
     history: async () =>
@@ -53,11 +62,11 @@ describe('backup run --from', () => {
       ['file', 'lease'].map((clue) => [order, clue]),
     ),
   )('gives one history for the order %s, dated by the %s', async (order, clue) => {
-    const { store, snapshot, add, history, backUp } = await scene();
+    const { snapshot, add, history, backUp, checkAge } = await scene();
     const files = [await snapshot(9, clue), await snapshot(6, clue), await snapshot(3, clue)];
     for (const at of order)
       expect(await add(files[Number(at)]?.path ?? '')).toMatchObject({ exitCode: 0, stderr: '' });
-    expectRefusal(await run(`backup list ${store} --max-age=1d`), 'is 3d old');
+    expectRefusal(await checkAge(), 'is 3d old');
     const live = await backUp();
     expect([live.stderr, await history()]).toEqual(['', plain(...files, live)]);
   });
@@ -93,13 +102,13 @@ describe('backup run --from', () => {
   });
 
   it('does not take the same file for a fresh one, unless it is told so', async () => {
-    const { store, snapshot, add } = await scene();
+    const { store, snapshot, add, checkAge } = await scene();
     const { path } = await snapshot(3);
     await add(path);
     put(path, gzipSync(readFileSync(path)));
     expect((await add(path)).stdout).toContain('already stored');
     expect((await add(path, '--tag=kept')).stdout).toContain('Backup saved');
-    expectRefusal(await run(`backup list ${store} --max-age=1d`), 'is 3d old');
+    expectRefusal(await checkAge(), 'is 3d old');
     await add(path, '--taken-at=0s');
     await succeed(`backup list ${store} --max-age=1d`);
   });
