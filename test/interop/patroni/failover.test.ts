@@ -1,4 +1,5 @@
 import { execFileSync, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { chownSync, copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,6 +21,8 @@ const ACCOUNT = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : undefine
 
 /** Debian's own etcd. Patroni 3.0 lists the members before it logs in, which 3.5.30 refuses. */
 const release = realRelease(4);
+/** Every user of this machine can reach the port, and a superuser can run programs. */
+const POSTGRES_PASSWORD = randomUUID();
 
 const connection = ({ endpoint }: RealEtcd, username: string) => ({
   scope: 'shop',
@@ -40,14 +43,17 @@ async function startNode(name: string, etcd: RealEtcd): Promise<() => Promise<vo
     log: { level: 'ERROR' },
     watchdog: { mode: 'off' },
     restapi: await address(),
-    bootstrap: { dcs: { ttl: 30, loop_wait: 2 }, initdb: ['no-sync', { auth: 'trust' }] },
+    bootstrap: { dcs: { ttl: 30, loop_wait: 2 }, initdb: ['no-sync', { auth: 'scram-sha-256' }] },
     postgresql: {
       ...(await address()),
       bin_dir: POSTGRES_PROGRAMS,
       data_dir: join(directory, 'data'),
       pgpass: join(directory, 'pgpass'),
       basebackup: [{ checkpoint: 'fast' }, 'no-sync'],
-      authentication: { superuser: { username: 'postgres' }, replication: { username: 'copy' } },
+      authentication: {
+        superuser: { username: 'postgres', password: POSTGRES_PASSWORD },
+        replication: { username: 'copy', password: POSTGRES_PASSWORD },
+      },
       parameters: { unix_socket_directories: '', fsync: 'off', log_min_messages: 'panic' },
     },
   };
