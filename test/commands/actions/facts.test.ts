@@ -7,7 +7,7 @@ import { screen } from '../wal-view/support.js';
 import { ON_TERMINAL, startScene } from './support.js';
 
 it('the table of a key has times, and names a cause only if a WAL shows it', async () => {
-  const etcd = await startEtcd({ storage: 'disk' });
+  const etcd = await startEtcd({ storage: 'disk', flags: ['--backend-batch-interval=1h'] });
   const client = new Client({ endpoints: [etcd.endpoint] });
   onTestFinished(async () => {
     client.close();
@@ -27,6 +27,8 @@ it('the table of a key has times, and names a cause only if a WAL shows it', asy
   };
 
   expect(await deletions(etcd.endpoint)).toEqual([1, 2, 3].map((n) => `was pg${n}  had lease 7`));
+  // A running member's directory is read as of the database's last commit. A restart makes one.
+  await etcd.restart();
   expect(await deletions(etcd.dataDirectory ?? '')).toEqual([
     'was pg1  on request, before lease 7 ended',
     'was pg2  with the prefix /db/',
