@@ -17,11 +17,10 @@ import { type ObservedChange, observe } from './observed-change.js';
  * Guesses which changes belong to one action, for `history`, the page of `ui`, and the warnings of
  * `revert` and `undelete`. A change joins an earlier action in one of four ways. It is the next
  * one of the same writer in the same place (a namespace, or a top-level prefix of plain keys),
- * and times show no pause. Or it belongs to a Helm release whose command is still running. Or it is part of
- * the cascade of a deletion: the removal of what the deleted object owned or contained. Or it is a
- * deletion by which a sync prunes what it no longer needs. Routine changes,
- * such as heartbeats and statuses, are only counted. docs/reference/actions.md states the rules
- * for users.
+ * and times show no pause. Or it belongs to a Helm release whose command is still running. Or it is
+ * part of the cascade of a deletion: the removal of what the deleted object owned or contained. Or
+ * it is a deletion by which a sync prunes what it no longer needs. Routine changes, such as
+ * heartbeats and statuses, are only counted. docs/reference/actions.md states the rules for users.
  */
 
 /** A longer pause of a writer ends its action, in ms. */
