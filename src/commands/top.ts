@@ -1,7 +1,7 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import { DECODE_FLAGS } from '../cli/decoding/decode-flags.js';
+import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
@@ -88,6 +88,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       write: (text) => this.write(text),
       format: format === 'json' ? 'json' : 'simple',
       flags,
+      decoding: await decodeOptions(input.flags),
       onFullScreen: (isActive) => {
         this.#isFullScreen = isActive;
       },

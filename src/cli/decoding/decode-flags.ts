@@ -63,6 +63,7 @@ const known = new WeakMap<
  * All calls for one command line return the same object. This matters because `keysOfCluster` can
  * only be passed once the command has opened its session: the keys are then filled in, and reach
  * the callers that fetched the options earlier too.
+ * @param flags as they were parsed. A copy counts as another command line, and lacks those keys.
  * @param keysOfCluster supplies the encryption keys if the flag names no file
  * @throws CommandFailure if the configuration cannot be read
  */

@@ -2,8 +2,8 @@ import { ReadStream } from 'node:tty';
 import { type KeyText, keyText } from '../../base/bytes.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { WatchClient } from '../../client/watch-client.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import type { KeySource } from '../../tools/sources/source.js';
-import { decodeOptions } from '../decoding/decode-flags.js';
 import { undoneBySignals } from '../frame/terminal/interruption.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import type { App } from './app.js';
@@ -15,10 +15,7 @@ interface DisplayOptions {
   /** Prints to standard output. */
   readonly write: (text: string) => Promise<void>;
   readonly format: 'simple' | 'json';
-  /**
-   * The command's flags. Besides the three below, the object has the flags for decoding values,
-   * which `decodeOptions` reads.
-   */
+  readonly decoding: DecodeOptions;
   readonly flags: {
     /** Milliseconds between two readings. */
     readonly interval: number;
@@ -76,13 +73,13 @@ export class Display {
   }
 
   /** Returns what the pages that show keys need. Only a cluster has `watches`. */
-  async listingContext(
+  listingContext(
     navigation: Navigation,
     source: KeySource,
     progress: () => string | undefined,
     watches?: WatchClient,
-  ): Promise<ListingContext> {
-    const decoding = await decodeOptions(this.options.flags);
+  ): ListingContext {
+    const { decoding } = this.options;
     return { navigation, source, watches, ...decoding, separator: this.separator, progress };
   }
 

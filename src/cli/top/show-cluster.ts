@@ -131,7 +131,7 @@ async function showPages(
   const { ClusterPage } = await import('./cluster-page.js');
   const { ListingPage } = await import('./listing-page.js');
   const { clientsPage } = await import('./clients-page.js');
-  const context = await display.listingContext(app, source, () => undefined, client.watch);
+  const context = display.listingContext(app, source, () => undefined, client.watch);
   const memberEndpoints = (): readonly string[] => {
     const known = monitor.state().members.flatMap(({ endpoint }) => endpoint || []);
     return known.length === 0 ? endpoints : known;

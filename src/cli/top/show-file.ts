@@ -30,7 +30,7 @@ export async function showFile(display: Display, withFile: WithFile): Promise<vo
   };
   await withFile(async (source) => {
     const { ListingPage } = await import('./listing-page.js');
-    const context = await display.listingContext(app, source, () => progress);
+    const context = display.listingContext(app, source, () => progress);
     await display.run(app, [new ListingPage(context, display.prefix)]);
     // Let stderr through again: if the file lacks some keys, a warning about that is printed next.
     display.options.onFullScreen(false);

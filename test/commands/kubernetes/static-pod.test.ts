@@ -1,16 +1,18 @@
 import { createCipheriv, randomBytes } from 'node:crypto';
 import { copyFile, mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { stringify } from 'yaml';
 import Get from '../../../src/commands/get.js';
 import History from '../../../src/commands/history.js';
 import Put from '../../../src/commands/put.js';
 import { startEtcd, type TestEtcd } from '../../../src/testing.js';
+import { binaryPath } from '../../support/binary.js';
 import { type LeafFiles, TestAuthority } from '../../support/certificates.js';
 import { freePort } from '../../support/loopback.js';
 import { runCommand } from '../../support/run-command.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
+import { hasTmux, Tmux } from '../../support/tmux.js';
 
 let pki: TempDir;
 let authority: TestAuthority;
@@ -225,6 +227,19 @@ it.each<[string, () => Record<string, object>]>([
   }
   expect((await runCommand(Get, [key], options)).stdout).toContain('k8s:enc:aescbc');
   expect((await runCommand(Get, [key, '-w=json'], options)).exitCode).toBe(0);
+});
+
+it.skipIf(!hasTmux)("top decrypts with the API server's keys", async () => {
+  const root = await node({ ...rke2(), keys: keysNamed('one') });
+  await putSecret(root);
+  const top = `${process.execPath} ${binaryPath('etcdkit')} top /registry/secrets/shop/`;
+  const tmux = await Tmux.start(`${top} --static-pod=${root}`, { directory: root });
+  onTestFinished(() => tmux.stop());
+  await tmux.until(/> .* login/);
+  await tmux.press('Enter');
+  const screen = (await tmux.until(/watchword|aescbc/)).join('\n');
+  expect(screen).toContain('watchword');
+  expect(screen).not.toContain('dGVh');
 });
 
 it.each([
