@@ -292,6 +292,22 @@ describe('metrics that are scraped once a minute', () => {
     expect(diagnose(facts).map(({ id }) => id)).toEqual(ids);
   });
 
+  it.each<[string, string, Rates]>([
+    ['the database stays full', 'ongoing', {}],
+    ['a defragmentation, which ends no alarm', 'unknown', { databaseBytes: 1e9 }],
+    ['deletions, which an alarm allows', 'unknown', { databaseBytes: 1e9, writes: 5 }],
+    ['a put succeeds', 'over', { databaseBytes: 1e9, writes: 1, puts: 1 }],
+  ])('of a rare writer that was refused, and then %s, call it %s', (_, state, afterwards) => {
+    const full = { writes: 0, puts: 0, databaseBytes: 2e9, quotaBytes: 2e9 };
+    const facts = factsOf((minute) => {
+      if (minute > 350) return { ...full, ...afterwards };
+      return minute >= 300 && (minute % 10 === 0 ? { ...full, writes: 1, refusedWrites: 1 } : full);
+    });
+    expect(incidentsOf(facts).map((incident) => incident.state)).toEqual([state]);
+    expect(reportOf(facts).includes('writes stay refused')).toBe(state !== 'over');
+    expect(diagnose(facts).map(({ id }) => id)).toEqual(state === 'ongoing' ? ['quota-full'] : []);
+  });
+
   it.each([
     [MINUTES, ['quorum-lost']],
     [350, ['slow-requests']],

@@ -26,6 +26,8 @@ interface Refusal extends Period {
   readonly isLogged: boolean;
   /** Whether its source does not show that it has ended. */
   readonly isUnfinished: boolean;
+  /** Whether the last scrape shows that it goes on. */
+  readonly goesOn?: boolean;
 }
 
 export function quotaIncidents(facts: Facts): Incident[] {
@@ -44,7 +46,8 @@ export function quotaIncidents(facts: Facts): Incident[] {
         ? ''
         : ` for ${isUnfinished ? 'at least ' : ''}${durationText(end - start)}`;
     const cause = causeOf(scene, run, hit);
-    const unfinished = counted.length > 0 && reachesPresent(facts) ? 'ongoing' : 'unknown';
+    const unfinished =
+      run.some(({ goesOn }) => goesOn) && reachesPresent(facts) ? 'ongoing' : 'unknown';
     return {
       start,
       end,
@@ -72,9 +75,9 @@ function loggedRefusals(facts: Facts): Refusal[] {
   );
 }
 
-export function isFull(span: Span): boolean {
+export function isFull(span: Span, share = FULL_SHARE): boolean {
   const quota = span.highest('quotaBytes');
-  return quota > 0 && span.highest('databaseBytes') >= FULL_SHARE * quota;
+  return quota > 0 && span.highest('databaseBytes') >= share * quota;
 }
 
 function countedRefusals(facts: Facts): Refusal[] {
@@ -82,28 +85,52 @@ function countedRefusals(facts: Facts): Refusal[] {
   const tracks = tracksOf(facts);
   return tracks.flatMap((track) => {
     const spans = track.history ? intervalsOf(track.history, start, end) : [];
-    const refusing = spans.filter((span) => span.increase('refusedWrites') > 0);
-    // The alarm stays after a defragmentation has made the file small again.
-    return runsOf(refusing).flatMap((run) => {
+    const last = spans.at(-1);
+    if (last === undefined) return [];
+    return refusingRuns(spans).flatMap(({ run, isUnfinished }) => {
       const period = spanOf(run);
       const full = tracks
         .flatMap(({ history }) =>
           history ? intervalsOf(history, period.start - 1, period.end) : [],
         )
-        .find(isFull);
+        .find((span) => isFull(span));
       const refusesMost = (span: Span): boolean =>
         span.increase('refusedWrites') > span.increase('writes') / 2;
       if (full === undefined && !run.some(refusesMost)) return [];
-      const isUnfinished = run.at(-1) === spans.at(-1);
+      const goesOn = isUnfinished && (hasRefusals(last) || isFull(last, 1));
       return {
-        ...period,
+        start: period.start,
+        end: goesOn ? last.end : period.end,
         track,
         quotaBytes: full?.highest('quotaBytes') ?? 0,
         isLogged: false,
         isUnfinished,
+        goesOn,
       };
     });
   });
+}
+
+function hasRefusals(span: Span): boolean {
+  return span.increase('refusedWrites') > 0;
+}
+
+/**
+ * Groups the intervals with refused writes. Only a successful put ends a run: a NOSPACE alarm stays
+ * while nobody writes, and after a defragmentation has made the file small again.
+ */
+function refusingRuns(spans: readonly Span[]): { run: Span[]; isUnfinished: boolean }[] {
+  const runs: ReturnType<typeof refusingRuns> = [];
+  for (const span of spans) {
+    const latest = runs.at(-1);
+    if (hasRefusals(span)) {
+      if (latest?.isUnfinished) latest.run.push(span);
+      else runs.push({ run: [span], isUnfinished: true });
+    } else if (latest !== undefined && span.increase('puts') > 0) {
+      latest.isUnfinished = false;
+    }
+  }
+  return runs;
 }
 
 function causeOf(
