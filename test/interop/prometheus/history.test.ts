@@ -209,6 +209,10 @@ it('reads what Prometheus scrapes from etcd, and chooses the cluster of the endp
   onTestFinished(() => single.stop());
   cluster.members[0]?.ctl(['put', 'key', 'value']);
   const targets = [...cluster.members, single].map(({ endpoint }) => endpoint);
+  // Read before the first scrape, because etcd adds series later, such as those of round trips.
+  const pages = new Map<string, string>();
+  for (const target of targets)
+    pages.set(target, await (await fetch(`http://${target}/metrics`)).text());
   const { url, stop } = await startPrometheus({
     scrapeConfigs: ['one', 'two'].map((name) => ({
       job_name: name,
@@ -225,7 +229,7 @@ it('reads what Prometheus scrapes from etcd, and chooses the cluster of the endp
   );
   expect([failures, history?.members.length]).toEqual([[], 2]);
   for (const { name, memberId, readings } of history?.members ?? []) {
-    const samples = parseMetrics(await (await fetch(`http://${name}/metrics`)).text());
+    const samples = parseMetrics(pages.get(name) ?? '');
     const page = seriesOf(name, [{ time: 0, samples }]);
     expect(memberId).toBe(page.memberId);
     expect(Object.keys(readings)).toEqual(expect.arrayContaining(Object.keys(page.readings)));
