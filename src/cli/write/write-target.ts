@@ -97,7 +97,7 @@ export async function writeTarget(
     undoTimeline: () => undoTimeline(session, client, terminal),
     showsUndo: flags['write-out'] === 'json',
     sourceFlags: sourceWords(input),
-    decoding: await decodeOptions(flags),
+    decoding: await decodeOptions(flags, () => session.decryptionKeys()),
     apiServer:
       kubeconfig === 'none'
         ? undefined

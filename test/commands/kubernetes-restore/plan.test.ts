@@ -2,6 +2,7 @@ import { createCipheriv } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { runLine } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { DEFINITION, type Fields, MICE, objectAt, Scene, TERMINATING, WEB } from './scene.js';
 
@@ -261,6 +262,27 @@ describe('encrypted Secrets', () => {
     await scene.delete(PATH);
     expect((await scene.restore(backups, '--name=a')).stdout).not.toContain(RISK);
   });
+
+  it.each([
+    ['the same key', SECRET, 0],
+    ['another key of that name', Buffer.alloc(32, 8), 7],
+  ])(
+    "are checked with a context's configuration, if the cluster has %s",
+    async (_, key, exitCode) => {
+      const other = 'secrets/other/b';
+      const [scene, target] = [await Scene.start(), await Scene.start()];
+      await scene.put({ [PATH]: encrypted(PATH) });
+      await target.put({ [other]: encrypted(other, {}, 'key1', key) });
+      const file = `--contexts-file=${join(await tempDir(), 'contexts.yaml')}`;
+      const settings = [`--endpoints=${target.endpoint}`, await configuration('aescbc')];
+      await runLine('etcdkit', ['context', 'set', 'prod', file, ...settings]);
+      const argv = [await scene.backUp(), '--to=context:prod', '--name=a', '--settle=0', file];
+      const result = await runLine('etcdkit', ['backup', 'restore', ...argv]);
+      expect(result.exitCode, `${result.stdout}${result.stderr}`).toBe(exitCode);
+      expect(`${result.stdout}`).not.toContain('not decrypted');
+      expect((await target.value(PATH)) !== undefined).toBe(exitCode === 0);
+    },
+  );
 
   it.each([
     ['no other Secret shows the keys', { [PATH]: encrypted(PATH) }],

@@ -3,7 +3,6 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import { diagnosisText } from '../../../client/diagnosis.js';
-import type { DecryptionKeys } from '../../../tools/decoding/encrypted-value.js';
 import { decodeOptions } from '../../decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { createPrinter } from '../../output/create-printer.js';
@@ -83,7 +82,7 @@ export abstract class ClientCommand<
     try {
       // As in etcdctl, ETCDCTL_WRITE_OUT can choose the printer too.
       const format = outputFormat(session.flags['write-out']);
-      const decoding = await decodeOptions(flags, () => this.#decryptionKeys(session));
+      const decoding = await decodeOptions(flags, () => session.decryptionKeys());
       const options = {
         bytes: byteOptions(session.values, given, format, decoding),
         isTerminal: this.terminal.outIsTerminal,
@@ -94,19 +93,6 @@ export abstract class ClientCommand<
     } finally {
       session.close();
     }
-  }
-
-  /**
-   * Returns the keys that decrypt Kubernetes' encrypted values, or undefined if none are known.
-   * They come from the file that the context names. With `--kubeadm` or `--static-pod`, they may
-   * also come from the file that the API server on this node uses.
-   */
-  async #decryptionKeys(session: Session): Promise<DecryptionKeys | undefined> {
-    const { kubeadm, 'static-pod': path } = session.flags;
-    const stored = session.context?.['encryption-provider-config'];
-    if (!stored && !kubeadm && !path) return undefined;
-    const { keysOfCluster } = await import('../connection/static-pod.js');
-    return keysOfCluster(String(stored ?? ''), path, this.terminal);
   }
 
   /**

@@ -6,6 +6,7 @@ import { Client, type ClientOptions, type InternalClientOptions } from '../../..
 import { type ConnectionDiagnosis, diagnosisText } from '../../../client/diagnosis.js';
 import { ClientConfigError, diagnosesOf, errorText } from '../../../client/errors.js';
 import type { Connector } from '../../../client/transport/connection-options.js';
+import type { DecryptionKeys } from '../../../tools/decoding/encrypted-value.js';
 import { contextNameIn, namesCluster } from '../../../tools/sources/endpoint-text.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../exit.js';
 import { UnsupportedFormatError } from '../../output/printer.js';
@@ -63,6 +64,7 @@ export class Session {
   readonly #clients = new Map<Client, readonly string[]>();
   /** The sessions of other clusters, by their endpoints or the name of their context. */
   readonly #others = new Map<string, Session>();
+  #decryptionKeys: Promise<DecryptionKeys | undefined> | undefined;
 
   private constructor(
     values: Readonly<Record<string, unknown>>,
@@ -184,6 +186,21 @@ export class Session {
     const session = await Session.#configured(this.#options, target);
     this.#others.set(name, session);
     return session;
+  }
+
+  /**
+   * Returns the keys that decrypt Kubernetes' encrypted values, or undefined if none are known.
+   * They come from the file that the context names. With `--kubeadm` or `--static-pod`, they may
+   * also come from the file that the API server on this node uses.
+   */
+  async decryptionKeys(): Promise<DecryptionKeys | undefined> {
+    const { kubeadm, 'static-pod': path } = this.flags;
+    const stored = this.context?.['encryption-provider-config'];
+    if (!stored && !kubeadm && !path) return undefined;
+    const { keysOfCluster } = await import('./static-pod.js');
+    // Remembered, so that a missing file causes only one warning.
+    this.#decryptionKeys ??= keysOfCluster(String(stored ?? ''), path, this.#options.terminal);
+    return this.#decryptionKeys;
   }
 
   /**
