@@ -25,6 +25,12 @@ const STATUS_MILLIS = 5000;
 /** The releases that reserve Status for root have all fixes that matter here. */
 const GUARDED_STATUS_VERSION = '3.6.0';
 
+/**
+ * The callers for which a response was too large for one gRPC message. Only their exact copies ask
+ * the server for fragments, since etcd needs minutes to cut a mass deletion (`cut-response.ts`).
+ */
+const needFragments = new WeakSet<RpcCaller>();
+
 export interface FeedRange {
   readonly key: Buffer;
   readonly rangeEnd: Buffer;
@@ -92,6 +98,7 @@ export class RevisionFeed {
   /** Undefined if the feed shares the stream of other watches. */
   readonly #caller: RpcCaller | undefined;
   readonly #watches: Pick<WatchClient, 'watch' | 'requestProgress'>;
+  readonly #asksForFragments: boolean;
   #watcher: Watcher;
   #waiting: Revision[] = [];
   #waitingBytes = 0;
@@ -124,8 +131,15 @@ export class RevisionFeed {
     };
     this.#options = options;
     this.#caller = 'watch' in via ? undefined : via;
-    const cutter = options.range === 'every-revision' ? undefined : cutResponse;
-    this.#watches = 'watch' in via ? via : new WatchClient(via, { onData, cutter });
+    this.#asksForFragments =
+      options.range === 'every-revision' && ('watch' in via || needFragments.has(via));
+    this.#watches =
+      'watch' in via
+        ? via
+        : new WatchClient(via, {
+            onData,
+            cutter: this.#asksForFragments ? undefined : cutResponse,
+          });
     this.#received = options.after - (options.repeatsStart ? 1 : 0);
     this.#watcher = this.#watch(undefined);
     void this.#collect();
@@ -224,8 +238,8 @@ export class RevisionFeed {
       prevKv: wantsPreviousValues ?? false,
       progressNotify: progress === 'periodic',
       requireLeader: requireLeader ?? isExact,
+      fragment: this.#asksForFragments,
       // A new stream would send the fragments of an incomplete revision again.
-      fragment: isExact,
       separateFragments: isExact,
       maxQueued: MAX_QUEUED,
       owner: { resumeRevision: start, onInterrupted, earlier },
@@ -255,8 +269,16 @@ export class RevisionFeed {
     }
   }
 
-  /** Watches again if a compaction has removed only what is known. */
+  /**
+   * Watches again if a compaction has removed only what is known. An oversized response counts as an
+   * interruption if the next feed can avoid it.
+   */
   async #recoverFrom(error: Error): Promise<void> {
+    const mayAskForFragments = this.#options.range === 'every-revision' && !this.#asksForFragments;
+    if (mayAskForFragments && this.#caller !== undefined && isOversized(error)) {
+      needFragments.add(this.#caller);
+      throw new InterruptedError(1, error);
+    }
     const compacted = error instanceof CompactedError ? error.compactRevision : 0;
     const isKnown = compacted > this.#start && compacted <= this.#received + 1;
     if (!isKnown || this.#options.range === 'every-revision') throw error;
@@ -355,4 +377,13 @@ export class RevisionFeed {
     }
     return '';
   }
+}
+
+/** Whether the sender or the receiver has refused a message for its size. */
+function isOversized(error: Error): error is RpcError {
+  return (
+    error instanceof RpcError &&
+    error.code === GrpcCode.ResourceExhausted &&
+    /larger than max|too large/.test(error.message)
+  );
 }

@@ -47,7 +47,8 @@ it('joins the fragments of a revision, or marks its parts', async () => {
   const whole = await upTo(feedOf(client, options), 12);
   expect(whole.map(({ events }) => events.length)).toEqual([10]);
   const parts = await upTo(feedOf(client, { ...options, inParts: true }), 12);
-  expect(parts.map(({ isComplete }) => isComplete)).toEqual([false, false, true]);
+  // The number of parts depends on how the bytes arrive.
+  expect(parts.map(({ isComplete }) => isComplete).join()).toMatch(/^(false,)+true$/);
   expect(parts.flatMap(({ events }) => events)).toEqual(whole[0]?.events);
 });
 
