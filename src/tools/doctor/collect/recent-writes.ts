@@ -13,6 +13,8 @@ import type { HotKey, RecentWrites } from '../write-facts.js';
 /** Bounds of the sample, so that it puts little load on the member. */
 const MAX_REVISIONS = 1000;
 const MAX_BYTES = 16 * 1024 * 1024;
+/** etcd holds up writes while it loads old events, so a mass deletion must not be read again. */
+const MAX_CHANGES = 20_000;
 /** Each read covers this many times the revisions of the one before it. */
 const GROWTH = 10;
 /** A key is hot if it has this many writes, and this share of the revisions or of their bytes. */
@@ -79,7 +81,8 @@ async function readSample(source: ChangeSource): Promise<Sample> {
       changes = changes.concat(batch);
     }
     sample = { after, to, changes };
-    const fitting = Math.floor((wanted * MAX_BYTES) / Math.max(1, bytesOf(changes)));
+    const usedShare = Math.max(bytesOf(changes) / MAX_BYTES, changes.length / MAX_CHANGES);
+    const fitting = Math.floor(wanted / usedShare);
     if (wanted === available || fitting < 2 * wanted) break;
     wanted = Math.min(GROWTH * wanted, fitting, available);
   }
