@@ -161,7 +161,7 @@ function calmMetricsRemarks(facts: Facts): string[] {
   }
   if (saved.length > 0) {
     texts.push(
-      `No slowness found in the saved metrics of ${namesText(saved)}. They are totals, in which a short incident does not show.`,
+      `No slowness found in the saved metrics of ${namesText(saved)}. They are totals, in which a short incident or an alarm does not show.`,
     );
   }
   return texts;
