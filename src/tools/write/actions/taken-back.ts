@@ -29,7 +29,7 @@ interface History {
 export const OBSTACLES = {
   'lease-ended': 'the lease has ended',
   'lease-held': 'held by a live lease',
-  'changed-again': 'changed again; revert the later changes first',
+  'changed-again': 'a later change conflicts with it',
 } as const;
 
 export type Obstacle = keyof typeof OBSTACLES;
