@@ -13,7 +13,8 @@ import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
 import { followGuide, RECORDING } from './questions.js';
 
-const PASSWORD = 'secret';
+/** Every local user can reach the ports, and whoever configures PostgreSQL can run programs. */
+const PASSWORD = randomUUID();
 /** For `initdb`, a base backup, or the end of a lease of 30 s, on a busy machine. */
 const STEP_MILLIS = 180_000;
 /** PostgreSQL refuses to run as root, who therefore runs it as `nobody`. */
@@ -21,8 +22,6 @@ const ACCOUNT = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : undefine
 
 /** Debian's own etcd. Patroni 3.0 lists the members before it logs in, which 3.5.30 refuses. */
 const release = realRelease(4);
-/** Every user of this machine can reach the port, and a superuser can run programs. */
-const POSTGRES_PASSWORD = randomUUID();
 
 const connection = ({ endpoint }: RealEtcd, username: string) => ({
   scope: 'shop',
@@ -42,7 +41,7 @@ async function startNode(name: string, etcd: RealEtcd): Promise<() => Promise<vo
     name,
     log: { level: 'ERROR' },
     watchdog: { mode: 'off' },
-    restapi: await address(),
+    restapi: { ...(await address()), authentication: { username: 'patroni', password: PASSWORD } },
     bootstrap: { dcs: { ttl: 30, loop_wait: 2 }, initdb: ['no-sync', { auth: 'scram-sha-256' }] },
     postgresql: {
       ...(await address()),
@@ -51,8 +50,8 @@ async function startNode(name: string, etcd: RealEtcd): Promise<() => Promise<vo
       pgpass: join(directory, 'pgpass'),
       basebackup: [{ checkpoint: 'fast' }, 'no-sync'],
       authentication: {
-        superuser: { username: 'postgres', password: POSTGRES_PASSWORD },
-        replication: { username: 'copy', password: POSTGRES_PASSWORD },
+        superuser: { username: 'postgres', password: PASSWORD },
+        replication: { username: 'copy', password: PASSWORD },
       },
       parameters: { unix_socket_directories: '', fsync: 'off', log_min_messages: 'panic' },
     },
