@@ -309,6 +309,19 @@ describe('metrics that are scraped once a minute', () => {
   });
 
   it.each([
+    [1, 'over'],
+    [0, 'ongoing'],
+  ])('of a full member that is gone, and %i puts/s at the others, call it %s', (puts, state) => {
+    const refusing = { puts: 0, refusedWrites: 60, databaseBytes: 2e9, quotaBytes: 2e9 };
+    const facts = factsOf((minute, name) => {
+      if (minute <= 310) return minute > 300 && refusing;
+      if (name === 'cp1') return 'unscraped';
+      return puts > 0 ? { puts } : refusing;
+    });
+    expect(incidentsOf(facts).map((incident) => incident.state)).toEqual([state]);
+  });
+
+  it.each([
     [MINUTES, ['quorum-lost']],
     [350, ['slow-requests']],
   ])('of slowness up to now, and no leader up to minute %i, give %j', (last, ids) => {

@@ -6,7 +6,7 @@ import { answering } from '../member-state.js';
 import { intervalsOf, type Span } from '../series/span.js';
 import { durationText, many } from '../slowness/causes/wording.js';
 import { type Track, tracksOf } from '../slowness/evidence/tracks.js';
-import { isFull } from '../slowness/full-database.js';
+import { hasReachedQuota, isFull } from '../slowness/full-database.js';
 import { reachesPresent } from '../slowness/measured-periods.js';
 import type { Step, SymptomRule, Verdict } from '../verdict.js';
 
@@ -52,7 +52,8 @@ function savedOutage(name: string, totals: Span): Verdict[] {
     ];
   }
   const [size, quota] = [totals.highest('databaseBytes'), totals.highest('quotaBytes')];
-  if (!isFull(totals) || !(size >= quota || totals.increase('refusedWrites') > 0)) return [];
+  const hasRefused = isFull(totals) && totals.increase('refusedWrites') > 0;
+  if (!hasRefused && !hasReachedQuota(totals)) return [];
   const title = `The database of ${name} was full when its metrics were saved`;
   const evidence = [`it had ${humanizeBytes(size)}, and a quota of ${humanizeBytes(quota)}`];
   return [{ id: 'quota-full', title, evidence, next: [ASK_CLUSTER] }];

@@ -75,29 +75,40 @@ function loggedRefusals(facts: Facts): Refusal[] {
   );
 }
 
-export function isFull(span: Span, share = FULL_SHARE): boolean {
+export function isFull(span: Span): boolean {
   const quota = span.highest('quotaBytes');
-  return quota > 0 && span.highest('databaseBytes') >= share * quota;
+  return quota > 0 && span.highest('databaseBytes') >= FULL_SHARE * quota;
+}
+
+/** Whether no put fits any more, however small. */
+export function hasReachedQuota(span: Span): boolean {
+  return isFull(span) && span.highest('databaseBytes') >= span.highest('quotaBytes');
 }
 
 function countedRefusals(facts: Facts): Refusal[] {
   const { start = 0, end = 0 } = facts.history ?? {};
   const tracks = tracksOf(facts);
+  const spansOf = ({ history }: Track): Span[] => (history ? intervalsOf(history, start, end) : []);
+  // An alarm holds for the whole cluster, so any member can show that it has ended.
+  const lastPutAfter = Math.max(
+    ...tracks.map((track) => spansOf(track).findLast(acceptsPuts)?.start ?? 0),
+  );
   return tracks.flatMap((track) => {
-    const spans = track.history ? intervalsOf(track.history, start, end) : [];
+    const spans = spansOf(track);
     const last = spans.at(-1);
     if (last === undefined) return [];
-    return refusingRuns(spans).flatMap(({ run, isUnfinished }) => {
+    return refusingRuns(spans).flatMap((run) => {
       const period = spanOf(run);
       const full = tracks
         .flatMap(({ history }) =>
           history ? intervalsOf(history, period.start - 1, period.end) : [],
         )
-        .find((span) => isFull(span));
+        .find(isFull);
       const refusesMost = (span: Span): boolean =>
         span.increase('refusedWrites') > span.increase('writes') / 2;
       if (full === undefined && !run.some(refusesMost)) return [];
-      const goesOn = isUnfinished && (hasRefusals(last) || isFull(last, 1));
+      const isUnfinished = lastPutAfter < period.end;
+      const goesOn = isUnfinished && (hasRefusals(last) || hasReachedQuota(last));
       return {
         start: period.start,
         end: goesOn ? last.end : period.end,
@@ -115,22 +126,21 @@ function hasRefusals(span: Span): boolean {
   return span.increase('refusedWrites') > 0;
 }
 
+function acceptsPuts(span: Span): boolean {
+  return span.increase('puts') > 0 && !hasRefusals(span);
+}
+
 /**
  * Groups the intervals with refused writes. Only a successful put ends a run: a NOSPACE alarm stays
  * while nobody writes, and after a defragmentation has made the file small again.
  */
-function refusingRuns(spans: readonly Span[]): { run: Span[]; isUnfinished: boolean }[] {
-  const runs: ReturnType<typeof refusingRuns> = [];
+function refusingRuns(spans: readonly Span[]): Span[][] {
+  const runs: Span[][] = [[]];
   for (const span of spans) {
-    const latest = runs.at(-1);
-    if (hasRefusals(span)) {
-      if (latest?.isUnfinished) latest.run.push(span);
-      else runs.push({ run: [span], isUnfinished: true });
-    } else if (latest !== undefined && span.increase('puts') > 0) {
-      latest.isUnfinished = false;
-    }
+    if (hasRefusals(span)) runs.at(-1)?.push(span);
+    else if (acceptsPuts(span)) runs.push([]);
   }
-  return runs;
+  return runs.filter((run) => run.length > 0);
 }
 
 function causeOf(
