@@ -42,7 +42,11 @@ const TOOLS = {
     'cli/sources/source-flags.ts',
     'cli/salvage/member-findings.ts',
   ],
-  replay: ['tools/replay/examination/parts.ts', 'tools/replay/state'],
+  replay: [
+    'tools/replay/examination/parts.ts',
+    'tools/replay/examination/later-changes.ts',
+    'tools/replay/state',
+  ],
   backup: ['tools/backup/making', 'tools/backup/retention', 'tools/backup/metrics'],
   history: [
     'tools/sources/open/places.ts',
@@ -51,7 +55,7 @@ const TOOLS = {
     'tools/sources/open-files.ts',
     'tools/sources/log-source.ts',
   ],
-  yaml: ['../node_modules/yaml'],
+  yaml: ['../node_modules/yaml', 'base/bounded-yaml.ts'],
   writing: ['tools/kubernetes/objects', 'tools/write/actions'],
 };
 

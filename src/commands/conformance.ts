@@ -1,6 +1,7 @@
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { nodeRandom } from '../base/platform/random/node-random.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
+import { formatReport } from '../cli/conformance/conformance-report.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { writeTextFile } from '../cli/files/text-file.js';
 import { noArguments } from '../cli/frame/args/argument-count.js';
@@ -11,9 +12,10 @@ import type { ProgramName } from '../cli/frame/catalog/programs.js';
 import type { Session } from '../cli/frame/connection/session.js';
 import { undoneBySignals } from '../cli/frame/terminal/interruption.js';
 import type { OutputFormat } from '../cli/output/output-format.js';
+import { httpRequest } from '../client/http-request.js';
 import { AREA_NAMES, type AreaName, type SideEffect } from '../tools/conformance/check.js';
 import { type CheckState, inState } from '../tools/conformance/report.js';
-import type { CheckOptions } from '../tools/conformance/run-checks.js';
+import { type CheckOptions, runChecks } from '../tools/conformance/run-checks.js';
 
 const FLAGS = {
   prefix: valueFlag(
@@ -77,11 +79,9 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
     format: OutputFormat,
     signal: AbortSignal,
   ): Promise<void> {
-    const { runChecks } = await import('../tools/conformance/run-checks.js');
-    const { formatReport } = await import('../cli/conformance/conformance-report.js');
     const report = await runChecks({ ...(await this.#options(session, flags)), signal });
-    if (flags.junit !== '') await writeTextFile(flags.junit, await formatReport(report, 'junit'));
-    await this.write(await formatReport(report, format));
+    if (flags.junit !== '') await writeTextFile(flags.junit, formatReport(report, 'junit'));
+    await this.write(formatReport(report, format));
     if (report.leftPrefix !== undefined) {
       this.terminal.error(`could not delete the keys below ${report.leftPrefix}\n`);
     }
@@ -103,7 +103,6 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
     // Some checks write through the JSON API and not through the client, so the client's own
     // refusal of writes in a read-only context would not stop them.
     session.requireWritable();
-    const { httpRequest } = await import('../client/http-request.js');
     const { grpcJsConnector } = await import('../client/transport/grpc-js-connection.js');
     const httpTarget = { endpoint, tls: session.tls, environment: this.terminal.environment };
     return {

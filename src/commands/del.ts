@@ -7,6 +7,8 @@ import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-com
 import type { Section } from '../cli/frame/catalog/programs.js';
 import { writeOutput } from '../cli/output/output.js';
 import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
+import { importCommand, undeleteCommand } from '../cli/write/undo-command.js';
+import { undoTimeline } from '../cli/write/undo-timeline.js';
 import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -89,13 +91,11 @@ export default class Del extends ClientCommand<typeof FLAGS> {
     { client, session }: ClientContext,
   ): Promise<void> {
     if (!this.terminal.errorIsTerminal || deleted === 0 || rangeEnd.length === 0) return;
-    const { importCommand, undeleteCommand } = await import('../cli/write/undo-command.js');
     const path = input.flags['save-to'];
     if (path !== '') {
       this.terminal.error(`To restore them: ${importCommand(input, path)}\n`);
       return;
     }
-    const { undoTimeline } = await import('../cli/write/undo-timeline.js');
     const timelineFlags = await undoTimeline(session, client, this.terminal);
     const command = undeleteCommand(input, header?.revision ?? 0, timelineFlags);
     this.terminal.error(`To restore them: ${command}\n`);

@@ -11,6 +11,7 @@ import {
   targetsOf,
 } from '../cli/doctor/doctor-inputs.js';
 import { prometheusFlags } from '../cli/doctor/prometheus-flags.js';
+import { prometheusSource } from '../cli/doctor/prometheus-source.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { writeTextFile } from '../cli/files/text-file.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
@@ -20,7 +21,13 @@ import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { fillLines } from '../cli/frame/catalog/wrap.js';
 import { memberPlaces, WAL_DIRS_FLAG } from '../cli/salvage/member-places.js';
 import { argumentsOf, COPY_NOTE, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
+import { examine } from '../tools/doctor/collect/examine.js';
 import type { Facts } from '../tools/doctor/facts.js';
+import { withHistory } from '../tools/doctor/prometheus/history.js';
+import { bundleJson, reportJson, reportText } from '../tools/doctor/report.js';
+import { diagnose } from '../tools/doctor/rules/diagnose.js';
+import { notesOf } from '../tools/doctor/rules/notes.js';
+import { summaryOf } from '../tools/doctor/slowness/summary.js';
 
 const FLAGS = {
   ...MEMBER_FLAGS,
@@ -90,14 +97,11 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
           start,
           options.access,
         );
-        const { prometheusSource } = await import('../cli/doctor/prometheus-source.js');
         // Files alone may be of any cluster, whatever context the environment names.
         const usesContext = endpoints.length > 0 || flags.prometheus !== '';
         const context = usesContext ? connection.session.context : undefined;
         const prometheus = await prometheusSource(this.parsedArguments, context, period, terminal);
         const directories = await readDirectories(start, endpoints.length > 0, terminal, format);
-        const { examine } = await import('../tools/doctor/collect/examine.js');
-        const { withHistory } = await import('../tools/doctor/prometheus/history.js');
         const present = await examine({ ...start, endpoints, directories, ...options });
         const facts = await withHistory(present, prometheus);
         if (start.refusal && !facts.history && !facts.servers.some(({ status }) => status))
@@ -117,10 +121,6 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     backupNotes: readonly string[],
     flags: FlagValues<typeof FLAGS>,
   ): Promise<void> {
-    const { diagnose } = await import('../tools/doctor/rules/diagnose.js');
-    const { notesOf } = await import('../tools/doctor/rules/notes.js');
-    const { bundleJson, reportJson, reportText } = await import('../tools/doctor/report.js');
-    const { summaryOf } = await import('../tools/doctor/slowness/summary.js');
     if (flags.bundle !== '') {
       await writeTextFile(flags.bundle, bundleJson(facts, flags['key-names'], diagnose));
     }

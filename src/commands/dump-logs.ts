@@ -9,6 +9,7 @@ import { logLine } from '../cli/frame/catalog/go-log.js';
 import { PROGRAMS, type ProgramName, type Section } from '../cli/frame/catalog/programs.js';
 import type { OutputFormat } from '../cli/output/output-format.js';
 import { argumentsOf, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
+import { jsonDocument, kubernetesEntryText, yamlEntryText } from '../cli/wal/entry-documents.js';
 import { EntryDump, type EntryDumpOptions, type EntryText } from '../cli/wal/entry-dump.js';
 import { entryJson, entryLine } from '../cli/wal/entry-rows.js';
 import { logFailure } from '../cli/wal/log-failure.js';
@@ -332,17 +333,16 @@ async function dumpFormat(format: OutputFormat, flags: Input['flags']): Promise<
     const text = `--stream-decoder cannot be used with -w ${format}`;
     throw new CommandFailure(ExitCode.Error, text);
   }
-  const documents = await import('../cli/wal/entry-documents.js');
   const decoding = await decodeOptions(flags);
   return format === 'yaml'
     ? {
         asJson: false,
-        entryText: documents.yamlEntryText(decoding),
-        jsonText: (json) => `${documents.jsonDocument(json)}\n`,
+        entryText: yamlEntryText(decoding),
+        jsonText: (json) => `${jsonDocument(json)}\n`,
       }
     : {
         asJson: false,
-        entryText: documents.kubernetesEntryText(decoding),
+        entryText: kubernetesEntryText(decoding),
         jsonText: () => '',
       };
 }

@@ -9,12 +9,15 @@ import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { ignoringSignals } from '../cli/frame/terminal/interruption.js';
-import type { ProgramFailure } from '../cli/frame/terminal/run-program.js';
+import { type ProgramFailure, runProgram } from '../cli/frame/terminal/run-program.js';
 import { namedSource } from '../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
-import type { Cluster, ClusterRequest } from '../testing/cluster.js';
+import { Cluster, type ClusterRequest } from '../testing/cluster.js';
+import { serveFaults } from '../testing/fault-server.js';
 import { type KeptRun, keepRunIn } from '../testing/kept-run.js';
 import { PLACEHOLDER_LIST, ProgramEnvironment } from '../testing/program-environment.js';
+import { restoreError } from '../tools/backup/restore/data-directories.js';
+import { alarmWarnings, storedAlarms } from '../tools/files/database/stored-alarms.js';
 import { withSource } from '../tools/sources/open/open-source.js';
 import { requireNoBackups } from '../tools/sources/open/source-kind.js';
 
@@ -131,8 +134,6 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     argv: readonly string[],
     environment: ProgramEnvironment,
   ): Promise<ProgramFailure | undefined> {
-    const { runProgram } = await import('../cli/frame/terminal/run-program.js');
-    const { serveFaults } = await import('../testing/fault-server.js');
     await cluster.checkpoint(MAX_CHECKPOINT_BYTES);
     const faults = await serveFaults(cluster);
     try {
@@ -179,13 +180,9 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
   /** Starts the cluster from a snapshot, and warns about the alarms that the snapshot contains. */
   async #restoreCluster(snapshot: string, options: ClusterRequest): Promise<Cluster> {
     const cluster = await start({ ...options, snapshot }).catch(async (error: unknown) => {
-      const { restoreError } = await import('../tools/backup/restore/data-directories.js');
       throw restoreError(error);
     });
     try {
-      const { alarmWarnings, storedAlarms } = await import(
-        '../tools/files/database/stored-alarms.js'
-      );
       this.terminal.error(alarmWarnings(await storedAlarms(nodeFs, snapshot)));
       return cluster;
     } catch (error) {
@@ -200,7 +197,6 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
  * names the flag of `exec` that has set it.
  */
 async function start(request: ClusterRequest): Promise<Cluster> {
-  const { Cluster } = await import('../testing/cluster.js');
   return Cluster.start(request).catch((error: unknown) => {
     if (!(error instanceof RangeError)) throw error;
     if ('option' in error) throw badArguments(`invalid --${error.option}: ${error.message}`);

@@ -18,6 +18,14 @@ import { ProgressLine } from '../cli/frame/terminal/progress-line.js';
 import { ToolLogger } from '../cli/frame/terminal/tool-log.js';
 import { argumentsOf, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
 import {
+  BackendOpenError,
+  BboltError,
+  ExportError,
+  exportDataDirectory,
+  RestoreError,
+  WalError,
+} from '../tools/files/export/export-data-directory.js';
+import {
   EXPORT_TARGETS,
   type ExportedVersions,
   type ExportTarget,
@@ -60,10 +68,6 @@ export default class Export extends OfflineCommand<typeof FLAGS> {
     const target = given.has('target-version') ? targetOf(flags['target-version']) : undefined;
     const [dataDirectory = name] = await this.openMembers([name]);
     const walDirectory = flags['wal-dir'] || join(dataDirectory, 'member', 'wal');
-    const { exportDataDirectory, ...errors } = await import(
-      '../tools/files/export/export-data-directory.js'
-    );
-    const { decodeMember } = await import('../member/membership/member.js');
     const progress = new ProgressLine(this.terminal, nodeClock, 'exporting');
     const logger = new ToolLogger(this.terminal, 'info', undefined, 'export.ts');
     logger.info('exporting data directory', { from: dataDirectory, to: outputDirectory });
@@ -76,7 +80,6 @@ export default class Export extends OfflineCommand<typeof FLAGS> {
         walDirectory,
         outputDirectory,
         target,
-        decodeMember,
         takeDirectory: acquireDirectoryLock,
         onProgress: (done, total) => progress.update(done, total),
       });
@@ -91,7 +94,7 @@ export default class Export extends OfflineCommand<typeof FLAGS> {
         size: humanizeBytes(bytes),
       });
     } catch (error) {
-      throw exportFailure(error, errors);
+      throw exportFailure(error);
     } finally {
       progress.end();
     }
@@ -125,19 +128,18 @@ function warnOfDropped(logger: ToolLogger, versions: ExportedVersions): void {
   }
 }
 
-/**
- * The classes of the export's errors. `exportFailure` gets them as an argument, because their
- * module is imported only when the command runs.
- */
-type ExportErrors = Pick<
-  typeof import('../tools/files/export/export-data-directory.js'),
-  'ExportError' | 'RestoreError' | 'BackendOpenError' | 'BboltError' | 'WalError'
->;
+/** The errors whose messages are written for the user. */
+const KNOWN_ERRORS = [
+  DirectoryLockedError,
+  ExportError,
+  RestoreError,
+  BackendOpenError,
+  BboltError,
+  WalError,
+];
 
-function exportFailure(error: unknown, errors: ExportErrors): unknown {
-  const isKnown =
-    error instanceof DirectoryLockedError ||
-    Object.values(errors).some((known) => error instanceof known);
+function exportFailure(error: unknown): unknown {
+  const isKnown = KNOWN_ERRORS.some((known) => error instanceof known);
   if (isKnown && isError(error)) {
     return new CommandFailure(ExitCode.Error, error.message, { cause: error });
   }

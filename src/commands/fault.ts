@@ -3,6 +3,7 @@ import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { BaseCommand } from '../cli/frame/bases/base-command.js';
 import { CONNECTION_FLAGS } from '../cli/frame/catalog/global-flags.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { requestFault } from '../testing/fault-client.js';
 import { faultRows, requireFault } from '../testing/faults.js';
 
 const FLAGS = {};
@@ -49,7 +50,6 @@ Without it, the fault affects all members.`;
     }
     requireFault(name, args);
     const isJson = this.requireFormat() === 'json';
-    const { requestFault } = await import('../testing/fault-client.js');
     const result = await requestFault(this.terminal.environment, positionals);
     if (result.warning !== undefined) this.terminal.error(`Warning: ${result.warning}\n`);
     for (const line of isJson ? [JSON.stringify(result)] : result.members)

@@ -7,6 +7,7 @@ import { ownHelpPage } from '../cli/frame/catalog/own-help.js';
 import { programTree } from '../cli/frame/catalog/program-tree.js';
 import type { ProgramName } from '../cli/frame/catalog/programs.js';
 import { textWidth } from '../cli/frame/catalog/wrap.js';
+import { wrongLineReport } from '../cli/frame/guess/advice.js';
 
 /** `help [command]`: prints the same as `<command> --help`. */
 export default class Help extends BaseCommand {
@@ -37,7 +38,6 @@ export default class Help extends BaseCommand {
     } catch (error) {
       if (!(error instanceof UnknownCommandError)) throw error;
       if (program === 'etcdkit') {
-        const { wrongLineReport } = await import('../cli/frame/guess/advice.js');
         const failed = { argv: [...positionals, '--help'], found: undefined, commands, width };
         this.terminal.error(await wrongLineReport(error, failed));
         return;

@@ -3,6 +3,7 @@ import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { ActionPrinter } from '../cli/history/action-printer.js';
 import {
   HISTORY_FLAGS,
   type HistoryInput,
@@ -16,6 +17,7 @@ import { RECORD_FORMATS, recordFormatOf } from '../cli/output/key-records.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { type HistorySummary, historyQuestion } from '../tools/read/history-question.js';
+import { actionsQuestion } from '../tools/write/actions/actions-question.js';
 
 /**
  * `history`, which only etcdkit has: lists the changes of keys or Kubernetes objects, one by one or
@@ -80,7 +82,7 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
       namesTimeline,
     };
     const shown = { ...asked, input, terminal, decoding, format: recordFormatOf(format) };
-    const history = await HistoryPrinter.create({
+    const history = new HistoryPrinter({
       ...shown,
       isForPerson,
       hasTimes: layout === 'timed changes',
@@ -88,8 +90,6 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
 
     let summary: HistorySummary;
     if (layout === 'actions') {
-      const { actionsQuestion } = await import('../tools/write/actions/actions-question.js');
-      const { ActionPrinter } = await import('../cli/history/action-printer.js');
       const question = actionsQuestion({ ...options, limit: Number(flags.limit) });
       const connection = revertFlags(input, names);
       const printer = new ActionPrinter({ ...shown, history, connection });

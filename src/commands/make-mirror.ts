@@ -2,14 +2,14 @@ import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { checkTrackingFlags, isTracked, TRACKING_FLAGS } from '../cli/cluster/mirror-flags.js';
-import type { MirrorClients } from '../cli/cluster/tracked-mirror.js';
+import { type MirrorClients, runTrackedMirror } from '../cli/cluster/tracked-mirror.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { singleArgument } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import { userOptions } from '../cli/frame/connection/client-config.js';
 import { ConnectionNotices } from '../cli/frame/connection/connection-notices.js';
-import type { TlsOptions } from '../cli/frame/connection/tls-options.js';
+import { type TlsOptions, tlsOptions } from '../cli/frame/connection/tls-options.js';
 import { diffTrouble, EXIT_DIFFERENT } from '../cli/read/diff-exit.js';
 import { RollbackError } from '../client/errors.js';
 import { Mirror } from '../tools/cluster/mirror/plain-mirror.js';
@@ -68,7 +68,6 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
     checkTrackingFlags(flags, input);
     const prefixes = prefixesOf(flags);
     const isJson = this.requireFormat() === 'json';
-    const { runTrackedMirror } = await import('../cli/cluster/tracked-mirror.js');
     const output = { terminal: this.terminal, isJson, write: (text: string) => this.write(text) };
     let isEqual = true;
     await this.#connected(endpoint, flags, async (clients) => {
@@ -91,7 +90,7 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
       this.terminal,
       'Destination Password: ',
     );
-    const tls = await destinationTls(flags);
+    const tls = destinationTls(flags);
     await this.withSession(async (session) => {
       const destination = await session.foreignClient(endpoint, { tls, ...login });
       const source = await session.client();
@@ -154,8 +153,7 @@ function destinationPrefix(flags: Values): string {
   return flags['dest-prefix'] === '' ? flags.prefix : flags['dest-prefix'];
 }
 
-async function destinationTls(flags: Values): Promise<TlsOptions | undefined> {
-  const { tlsOptions } = await import('../cli/frame/connection/tls-options.js');
+function destinationTls(flags: Values): TlsOptions | undefined {
   const names = {
     cert: flags['dest-cert'],
     key: flags['dest-key'],

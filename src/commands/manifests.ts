@@ -4,6 +4,7 @@ import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { manifestJson, manifestText } from '../cli/kubernetes/manifest-report.js';
 import { withNamedObject } from '../cli/kubernetes/named-object.js';
 import {
   OBJECT_FLAGS,
@@ -15,6 +16,7 @@ import { stateAt } from '../cli/sources/chosen-time.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { ALL_OBJECTS } from '../tools/decoding/object-selector.js';
+import { writeManifests } from '../tools/kubernetes/manifests/write-manifests.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'directory for the files, which must be new or empty', {
@@ -63,8 +65,6 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     });
     const selection = named.selection ?? ALL_OBJECTS;
     const decoding = await decodeOptions(flags);
-    const { writeManifests } = await import('../tools/kubernetes/manifests/write-manifests.js');
-    const { manifestJson, manifestText } = await import('../cli/kubernetes/manifest-report.js');
     await this.withKeys([request], selectionScope(selection), async ([source]) => {
       const past = await stateAt(source, wanted, {
         ...selection,

@@ -6,7 +6,7 @@ import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { consoleLine, ToolLogger } from '../cli/frame/terminal/tool-log.js';
-import type { TargetVersion } from '../tools/files/members/migrate.js';
+import { migrateDataDirectory, type TargetVersion } from '../tools/files/members/migrate.js';
 
 const FLAGS = {
   'data-dir': valueFlag('string', '', 'data directory of a stopped member'),
@@ -46,7 +46,6 @@ export default class Migrate extends DatabaseCommand<typeof FLAGS> {
     }
     const target = targetVersion(flags['target-version']);
     const { timeout = LOCK_TIMEOUT_MILLIS } = this.parsedArguments.flags;
-    const { migrateDataDirectory } = await import('../tools/files/members/migrate.js');
     await this.reading('migrating', () =>
       migrateDataDirectory(flags['data-dir'], {
         target,

@@ -8,6 +8,7 @@ import { shownKey } from '../cli/output/shown-value.js';
 import { memberPlaces, WAL_DIRS_FLAG } from '../cli/salvage/member-places.js';
 import { recoverySteps, survivorAdvice, survivorTable } from '../cli/salvage/survivor-report.js';
 import { argumentsOf, COPY_NOTE, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
+import { examineSurvivors } from '../tools/replay/examination/survivors.js';
 
 const FLAGS = { ...WAL_DIRS_FLAG, ...MEMBER_FLAGS };
 
@@ -37,7 +38,6 @@ export default class PickSurvivor extends DatabaseCommand<Flags> {
     }
     const format = this.requireFormat();
     const places = await memberPlaces(positionals, flags['wal-dir']);
-    const { examineSurvivors } = await import('../tools/replay/examination/survivors.js');
     const label = `reading ${shownKey(argumentBytes(positionals.join(', ')))}`;
     const found = await this.reading(label, (onProgress) =>
       examineSurvivors(nodeFs, places, onProgress),
@@ -49,7 +49,7 @@ export default class PickSurvivor extends DatabaseCommand<Flags> {
       await this.write(`${JSON.stringify({ members, best: best?.path, command, differences })}\n`);
     } else {
       await this.write(
-        await survivorTable(members.map((each) => ({ ...each, path: this.typedPath(each.path) }))),
+        survivorTable(members.map((each) => ({ ...each, path: this.typedPath(each.path) }))),
       );
       await this.write(survivorAdvice(found, steps));
     }

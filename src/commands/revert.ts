@@ -7,6 +7,7 @@ import type { Printer } from '../cli/output/printer.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { clusterRequest } from '../cli/sources/state-request.js';
 import { REVERT_FLAGS, type RevertInput, revertArguments } from '../cli/write/revert-arguments.js';
+import { runRevert } from '../cli/write/run-revert.js';
 import { writeTarget } from '../cli/write/write-target.js';
 import { requireOnTimeline, timelineFlags } from '../tools/sources/restores.js';
 import { chooseRevert } from '../tools/write/revert-choice.js';
@@ -48,7 +49,6 @@ export default class Revert extends SourceCommand<typeof REVERT_FLAGS> {
     const { bareKey, ...asked } = revertArguments(input);
     const format = this.requireFormat();
     const decoding = await decodeOptions(flags);
-    const { runRevert } = await import('../cli/write/run-revert.js');
     const scope = asked.selection ? selectionScope(asked.selection) : asked.range;
     const request = clusterRequest(flags.from, { terminal, flags, format });
     await this.withKeys([request], scope, async ([source], session) => {

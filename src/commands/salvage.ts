@@ -13,10 +13,11 @@ import { namedSource } from '../cli/sources/named-source.js';
 import { UNPACK_FLAGS } from '../cli/sources/source-flags.js';
 import { commandLine, installCommand, startCommand } from '../tools/doctor/advice.js';
 import { alarmWarnings } from '../tools/files/database/stored-alarms.js';
-import type {
-  SalvageFormat,
-  SalvageOptions,
-  SalvageReport,
+import {
+  type SalvageFormat,
+  type SalvageOptions,
+  type SalvageReport,
+  salvageMember,
 } from '../tools/salvage/salvage-member.js';
 import { type SourceRequest, withSource } from '../tools/sources/open/open-source.js';
 
@@ -119,7 +120,6 @@ function formatOf(given: string, to: string): SalvageFormat {
 }
 
 async function salvage(options: SalvageOptions): Promise<SalvageReport> {
-  const { salvageMember } = await import('../tools/salvage/salvage-member.js');
   return undoneBySignals((signal) => salvageMember({ ...options, signal }));
 }
 

@@ -11,6 +11,7 @@ import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { contextBackups } from '../cli/doctor/context-backups.js';
 import { START_FLAGS } from '../cli/doctor/doctor-inputs.js';
 import { prometheusFlags } from '../cli/doctor/prometheus-flags.js';
+import { prometheusSource } from '../cli/doctor/prometheus-source.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
@@ -24,14 +25,19 @@ import { type Progress, withProgress } from '../cli/reading.js';
 import { connectedRequest } from '../cli/sources/open-keys.js';
 import { chosenState, FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
+import { healthOfFacts, healthOfFile, joinedHealth } from '../cli/ui/health.js';
 import type { Health, Overview } from '../cli/ui/page/api.js';
-import type { PageServer } from '../cli/ui/page-server.js';
-import type { Past, ShownLogs } from '../cli/ui/server-logs.js';
-import type { TakeBackCommands } from '../cli/ui/take-back.js';
+import { type PageServer, servePage } from '../cli/ui/page-server.js';
+import { failureOf, ReadProgress, routesOf, routesOfLogs } from '../cli/ui/routes.js';
+import { type Past, readShownLogs, type ShownLogs, withPast } from '../cli/ui/server-logs.js';
+import { ShownSource } from '../cli/ui/shown-source.js';
+import { fromFile, inCluster, type TakeBackCommands } from '../cli/ui/take-back.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { connectionFlags } from '../cli/write/undo-command.js';
 import { GrpcCode, isEtcdError, RpcError } from '../protocol/proto/errors.js';
 import { isLatest } from '../tools/backup/recovery-target.js';
+import { examine } from '../tools/doctor/collect/examine.js';
+import { examineDirectory } from '../tools/doctor/collect/examine-directory.js';
 import type { TimeRange } from '../tools/doctor/slowness-facts.js';
 import { isJoined } from '../tools/sources/abilities.js';
 import { contextNameIn } from '../tools/sources/endpoint-text.js';
@@ -103,7 +109,6 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     const namesSource =
       names.length > 0 || ['context', ...CONNECTION_FLAGS].some((name) => input.given.has(name));
     const logs = await this.#readLogs(flags.log, period, namesSource || flags.prometheus !== '');
-    const { prometheusSource } = await import('../cli/doctor/prometheus-source.js');
     const pastOf = async (session?: Session): Promise<Past> => ({
       logs,
       prometheus: await prometheusSource(
@@ -182,9 +187,6 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     },
   ) {
     const { flags, positionals } = input;
-    const { servePage } = await import('../cli/ui/page-server.js');
-    const { failureOf, ReadProgress, routesOf } = await import('../cli/ui/routes.js');
-    const { ShownSource } = await import('../cli/ui/shown-source.js');
     const prefix = argumentBytes(key);
     const progress = new ReadProgress();
     const keys = await this.reading('opening', () =>
@@ -226,7 +228,6 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     hasOtherSources: boolean,
   ): Promise<ShownLogs | undefined> {
     if (paths.length === 0) return undefined;
-    const { readShownLogs } = await import('../cli/ui/server-logs.js');
     const { terminal } = this;
     return withProgress(terminal, this.requireFormat(), 'reading the server logs', (onProgress) =>
       readShownLogs({ paths, period, hasOtherSources, stdin: terminal.stdin, onProgress }),
@@ -235,10 +236,6 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
 
   /** Serves a page that has only the view Health. */
   async #servePast({ flags }: Input, past: Past): Promise<void> {
-    const { servePage } = await import('../cli/ui/page-server.js');
-    const { routesOfLogs } = await import('../cli/ui/routes.js');
-    const { healthOfFacts } = await import('../cli/ui/health.js');
-    const { withPast } = await import('../cli/ui/server-logs.js');
     const first = await withPast(past);
     if (!first.logs?.length && !first.history && !first.savedMetrics)
       throw new CommandFailure(ExitCode.Error, first.omissions.map(shownText).join('\n'));
@@ -293,7 +290,6 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     kind: Overview['kind'],
     timelineFlags: () => readonly string[],
   ): Promise<TakeBackCommands> {
-    const { fromFile, inCluster } = await import('../cli/ui/take-back.js');
     const files = FILE_FLAGS.filter((flag) => given.has(flag)).flatMap((flag) =>
       [flags[flag]].flat().map((path) => `--${flag}=${resolve(path)}`),
     );
@@ -326,16 +322,12 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     { kind, opened, endpoints, past }: Examined,
     onProgress: Progress,
   ): Promise<Health> {
-    const { healthOfFacts, healthOfFile, joinedHealth } = await import('../cli/ui/health.js');
-    const { withPast } = await import('../cli/ui/server-logs.js');
     const path = kind === 'cluster' ? undefined : await opened.path();
     if (path !== undefined && kind !== 'directory') {
       const ofFile = await healthOfFile(path, onProgress);
       if (past.logs === undefined && flags.prometheus === '') return ofFile;
       return joinedHealth(ofFile, healthOfFacts(await withPast(past)));
     }
-    const { examine } = await import('../tools/doctor/collect/examine.js');
-    const { examineDirectory } = await import('../tools/doctor/collect/examine-directory.js');
     const place = { dataDirectory: path ?? '', walDirectory: flags['wal-dir'] };
     const directories =
       path === undefined ? [] : [await examineDirectory(nodeFs, place, onProgress)];

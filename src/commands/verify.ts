@@ -12,13 +12,14 @@ import { argumentsOf, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
 import { UNPACK_FLAGS } from '../cli/sources/source-flags.js';
 import { isLogFile } from '../storage/offline/find-log.js';
 import { committedSnapshots, endOf } from '../storage/offline/log-coverage.js';
-import type { Examination } from '../tools/replay/examination/examine-member.js';
+import { type Examination, examineMember } from '../tools/replay/examination/examine-member.js';
 import { problemsIn } from '../tools/replay/examination/finding.js';
 import {
   type KeyGrades,
   keyCountsOf,
   storedKeyLines,
 } from '../tools/replay/examination/key-grades.js';
+import { gradeStoredKeys } from '../tools/replay/examination/stored-keys.js';
 import { needsUnpacking } from '../tools/sources/open/source-kind.js';
 
 const FLAGS = {
@@ -59,8 +60,6 @@ export default class Verify extends DatabaseCommand<typeof FLAGS> {
     if (isFile || (await needsUnpacking(directory)))
       return verifyDatabase(directory, { terminal, flags, format });
     const place = { dataDirectory: directory, walDirectory: flags['wal-dir'] };
-    const { examineMember } = await import('../tools/replay/examination/examine-member.js');
-    const { gradeStoredKeys } = await import('../tools/replay/examination/stored-keys.js');
     const examination = await this.reading('verifying', (onProgress) =>
       examineMember(nodeFs, place, onProgress),
     );

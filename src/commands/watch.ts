@@ -8,7 +8,6 @@ import {
 } from '../cli/etcdctl/watch/arguments.js';
 import { watchInteractively } from '../cli/etcdctl/watch/interactive.js';
 import { showWatch } from '../cli/etcdctl/watch/show.js';
-import { firstRevisionAfter } from '../cli/etcdctl/watch/start-revision.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { FROM_CLUSTER_FLAG } from '../cli/frame/args/grammar.js';
@@ -76,10 +75,16 @@ export default class Watch extends ClientCommand<typeof FLAGS> {
       async (context) => {
         const { client, printer } = context;
         const { terminal } = this;
-        const start = since && {
-          startRevision: await firstRevisionAfter(since, options, context, { terminal, flags }),
-        };
-        await showWatch(client.watch.watch({ ...options, ...start }), exec, terminal, printer);
+        let request = options;
+        if (since !== undefined) {
+          const { firstRevisionAfter } = await import('../cli/etcdctl/watch/start-revision.js');
+          const startRevision = await firstRevisionAfter(since, options, context, {
+            terminal,
+            flags,
+          });
+          request = { ...options, startRevision };
+        }
+        await showWatch(client.watch.watch(request), exec, terminal, printer);
         // The user ends a watch with a signal. If it ends by itself, the server has canceled it.
         throw new CommandFailure(ExitCode.Interrupted, 'watch is canceled by the server');
       },

@@ -182,6 +182,17 @@ describe('the source files', () => {
     expect(eager).toEqual([]);
   });
 
+  it('of commands import at most two modules inline', () => {
+    const wrong = files
+      .filter((file) => isBelow(file, ['src/commands/']))
+      .filter(({ imports }) => {
+        const inline = imports.filter(({ isLazy }) => isLazy).map(({ target }) => target);
+        return new Set(inline).size > 2;
+      })
+      .map(({ path }) => path);
+    expect(wrong).toEqual([]);
+  });
+
   it('load the certificate code only when a client command uses TLS', () => {
     for (const command of ['put', 'get', 'del', 'txn', 'watch']) {
       const loaded = loadedFiles(files, `src/commands/${command}.ts`);

@@ -77,8 +77,8 @@ it("a server's own backup keeps a window beside its rules", async () => {
   expect(await backUp('--backup-keep=last:2')).toEqual([3, 4]);
 });
 
-it('each --keep flag becomes its own rule, and repeated flags add up', async () => {
-  const retention = await retentionOf({
+it('each --keep flag becomes its own rule, and repeated flags add up', () => {
+  const retention = retentionOf({
     keep: ['2h:7', '2d:8'],
     'keep-within': ['1s', '3s', '2s'],
     'keep-last': '1',

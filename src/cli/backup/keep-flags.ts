@@ -1,6 +1,6 @@
 import { type Flag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
-import type { Retention } from '../../tools/backup/retention/policy.js';
+import { parseRetention, type Retention } from '../../tools/backup/retention/policy.js';
 import { badArguments } from '../exit.js';
 
 /** restic's flags, each with the interval of the `--keep` rule that it stands for. */
@@ -42,10 +42,7 @@ export const KEEP_FLAGS = {
  * given, which keeps all backups.
  * @throws ToolError
  */
-export async function retentionOf(
-  flags: FlagValues<typeof KEEP_FLAGS>,
-): Promise<Retention | undefined> {
-  const { parseRetention } = await import('../../tools/backup/retention/policy.js');
+export function retentionOf(flags: FlagValues<typeof KEEP_FLAGS>): Retention | undefined {
   const rules = INTERVALS.flatMap(([flag, interval]) => {
     // As in restic, 0 turns a rule off, and -1 sets no limit.
     const count = flags[flag] === '-1' ? 'unlimited' : flags[flag];

@@ -1,7 +1,11 @@
 import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { RpcError } from '../../protocol/proto/errors.js';
-import type { SnapshotPart, SnapshotSource } from '../../tools/backup/snapshot-source.js';
+import {
+  chooseMember,
+  type SnapshotPart,
+  type SnapshotSource,
+} from '../../tools/backup/snapshot-source.js';
 import { withSnapshotHint } from '../cluster/snapshot-refusal.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { callFailure, type Session } from '../frame/connection/session.js';
@@ -21,7 +25,6 @@ const METRICS_MILLIS = 2000;
  *   result throws such a failure too, if the member refuses before it has sent anything
  */
 export async function chooseSource(session: Session): Promise<SnapshotSource> {
-  const { chooseMember } = await import('../../tools/backup/snapshot-source.js');
   const choice = await chooseMember({
     endpoints: session.endpoints,
     connect: (endpoint) => session.client([endpoint]),

@@ -1,5 +1,7 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { backupError } from '../../tools/backup/backup-error.js';
 import { isBackupName } from '../../tools/backup/manifest.js';
+import { locationIn, taggedLocation } from '../../tools/backup/stores/backup-location.js';
 import { badArguments } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 
@@ -62,12 +64,8 @@ export async function chosenLocation(
   const [name] = names;
   if (names.length > (tag === '' ? 1 : 0))
     throw badArguments('choose one backup, by its name or with --tag');
-  const { locationIn, taggedLocation } = await import(
-    '../../tools/backup/stores/backup-location.js'
-  );
   if (name !== undefined) return locationIn(location, name);
   if (tag === '') return location;
-  const { backupError } = await import('../../tools/backup/backup-error.js');
   return taggedLocation(location, tag, warningsTo(terminal)).catch((error: unknown) => {
     throw backupError(error);
   });

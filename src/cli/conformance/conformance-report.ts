@@ -12,6 +12,7 @@ import {
   type Report,
 } from '../../tools/conformance/report.js';
 import type { OutputFormat } from '../output/output-format.js';
+import { table } from '../output/table-printer.js';
 
 const STATES: readonly CheckState[] = [
   'ok',
@@ -22,10 +23,9 @@ const STATES: readonly CheckState[] = [
 ];
 
 /** Returns a report as text. `simple` lists what is missing, and `table` lists all results. */
-export async function formatReport(report: Report, format: OutputFormat): Promise<string> {
+export function formatReport(report: Report, format: OutputFormat): string {
   if (format === 'junit') return junitXml(report);
   if (format === 'json') return `${plainJson(jsonOf(report))}\n`;
-  const { table } = await import('../output/table-printer.js');
   const draw = (heads: readonly string[], rows: readonly (readonly string[])[]): string =>
     rows.length === 0 ? '' : table(heads, rows, 'left').toString();
   const lines =

@@ -1,4 +1,4 @@
-import type { BackupStatus } from '../../tools/doctor/backup-status.js';
+import { type BackupStatus, backupStatus } from '../../tools/doctor/backup-status.js';
 import type { Facts } from '../../tools/doctor/facts.js';
 import type { Session } from '../frame/connection/session.js';
 
@@ -9,6 +9,5 @@ export async function contextBackups(
 ): Promise<BackupStatus> {
   const locations = context?.backups;
   if (typeof locations !== 'object') return { notes: [], resets: [] };
-  const { backupStatus } = await import('../../tools/doctor/backup-status.js');
   return backupStatus(locations, clusterId);
 }

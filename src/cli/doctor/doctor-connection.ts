@@ -5,7 +5,11 @@
  */
 
 import type { ExamineOptions } from '../../tools/doctor/collect/examine.js';
-import type { GuessedEndpoint } from '../../tools/doctor/own-connection.js';
+import {
+  type GuessedEndpoint,
+  guessedEndpoints,
+  ownConnection,
+} from '../../tools/doctor/own-connection.js';
 import type { SettingsFacts } from '../../tools/doctor/start-facts.js';
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
@@ -62,7 +66,6 @@ export async function withDoctorConnection<Input extends CommandLine>(
       if (!mayUseSettings) throw error;
     }
   }
-  const { guessedEndpoints, ownConnection } = await import('../../tools/doctor/own-connection.js');
   const derived = Object.entries(ownConnection(settings)).filter(
     ([name]) => !input.given.has(name),
   );

@@ -6,9 +6,16 @@
 
 import { valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import type { ExaminedStart } from '../../tools/doctor/collect/examine-start.js';
+import { argumentKind } from '../../tools/doctor/collect/argument-kind.js';
+import { endpointsOfLogs } from '../../tools/doctor/collect/endpoints-of-logs.js';
+import {
+  examineDirectories,
+  requireDataDirectory,
+} from '../../tools/doctor/collect/examine-directory.js';
+import { type ExaminedStart, examineStart } from '../../tools/doctor/collect/examine-start.js';
 import type { ClusterAccess } from '../../tools/doctor/collect/examined-server.js';
 import type { DirectoryFacts } from '../../tools/doctor/facts.js';
+import { DEFAULT_ENDPOINT, isOutOfReach } from '../../tools/doctor/own-connection.js';
 import type { TimeRange } from '../../tools/doctor/slowness-facts.js';
 import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
@@ -19,6 +26,7 @@ import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
 import { withProgress } from '../reading.js';
 import { LOCATIONS } from '../sources/source-flags.js';
+import { readNamedSettings } from './doctor-settings.js';
 
 /** The flags for a member that does not start. */
 export const START_FLAGS = {
@@ -76,7 +84,6 @@ export async function logsAmong(
   names: readonly string[],
   flags: StartFlags,
 ): Promise<LogArguments> {
-  const { argumentKind } = await import('../../tools/doctor/collect/argument-kind.js');
   const logArguments: string[] = [];
   const mixedArchives: string[] = [];
   for (const name of names) {
@@ -115,13 +122,11 @@ export async function endpointsOf(
   { logs, settings, omissions }: ExaminedStart,
   access: ClusterAccess,
 ): Promise<readonly string[]> {
-  const { DEFAULT_ENDPOINT, isOutOfReach } = await import('../../tools/doctor/own-connection.js');
   // A pod's address is silent outside of its cluster, which says nothing about the member.
   const reliesOnLogs = settings.every((each) => logs?.length && isOutOfReach(each));
   if (!targets.hasOnlyLogs || !reliesOnLogs)
     return [...targets.endpoints, ...(targets.usesSessionEndpoints ? ofSession : [])];
   if (logs === undefined) return [];
-  const { endpointsOfLogs } = await import('../../tools/doctor/collect/endpoints-of-logs.js');
   const isDefault =
     (settings.length > 0 || ofSession.join() === DEFAULT_ENDPOINT) &&
     !access.environment.ETCDCTL_ENDPOINTS;
@@ -140,9 +145,6 @@ export async function readDirectories(
   format: OutputFormat,
 ): Promise<readonly DirectoryFacts[]> {
   if (places.length === 0) return [];
-  const { examineDirectories, requireDataDirectory } = await import(
-    '../../tools/doctor/collect/examine-directory.js'
-  );
   const paths = places.map(({ dataDirectory }) => dataDirectory);
   for (const path of paths) {
     // A wrong directory in a member's settings is a finding for the rules, not a wrong argument.
@@ -166,9 +168,7 @@ export async function readStart(
   format: OutputFormat,
   period: TimeRange,
 ): Promise<ExaminedStart & { readonly refusal: CommandFailure | undefined }> {
-  const { examineStart } = await import('../../tools/doctor/collect/examine-start.js');
   const { SETTING_KNOWLEDGE: knowledge } = await import('../../server/config/check-settings.js');
-  const { readNamedSettings } = await import('./doctor-settings.js');
   const { written, unread } = await readNamedSettings(flags, knowledge);
   const log = [...logArguments, ...mixedArchives, ...flags.log];
   const hasOtherSources =

@@ -5,9 +5,11 @@
 
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { readBytes } from '../../base/platform/files/whole-file.js';
+import { Client } from '../../client/client.js';
 import { needsUnpacking } from '../../tools/sources/open/source-kind.js';
 import { fileFailure } from '../file-failure.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
+import { seedKeys } from '../write/import-file.js';
 
 /**
  * - `none`: the cluster starts empty.
@@ -37,8 +39,6 @@ export async function writeSeedKeys(
   endpoint: string,
   terminal: Terminal,
 ): Promise<void> {
-  const { Client } = await import('../../client/client.js');
-  const { seedKeys } = await import('../write/import-file.js');
   const client = new Client({ endpoints: [endpoint] });
   await seedKeys(path, client, terminal).finally(() => client.close());
 }

@@ -4,6 +4,7 @@ import { columns } from '../output/columns.js';
 import { JsonObject } from '../output/go-json.js';
 import type { OutputFormat } from '../output/output-format.js';
 import { shownKey } from '../output/shown-value.js';
+import { table } from '../output/table-printer.js';
 
 /*
  * Formats the result of `data du`. Rows are grouped by prefix, key, Kubernetes kind or namespace.
@@ -16,18 +17,17 @@ type Amounts = Omit<PrefixUsage, 'prefix'>;
 const AMOUNT_COLUMNS = ['KEYS', 'LIVE', 'SUPERSEDED', 'DELETED'];
 
 /** Returns a table with a row for each group and one for the total; `-w table` adds borders. */
-export async function diskUsageTable(
+export function diskUsageTable(
   usage: DiskUsage,
   by: Grouping,
   limit: number,
   format: OutputFormat,
-): Promise<string | Buffer> {
+): string | Buffer {
   const heading = [...AMOUNT_COLUMNS, by.toUpperCase()];
   const rows = usage.prefixes.slice(0, limit).map((group) => cells(group, groupName(group, by)));
   rows.push(cells(usage.total, 'total'));
   if (format !== 'table')
     return columns([heading, ...rows], { rightAligned: AMOUNT_COLUMNS.length });
-  const { table } = await import('../output/table-printer.js');
   return table(heading, rows);
 }
 

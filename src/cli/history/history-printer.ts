@@ -14,7 +14,8 @@ import { changeRecord, changeText } from '../output/change-text.js';
 import { type RecordFormat, recordText } from '../output/key-records.js';
 import { mapped, writeOutput } from '../output/output.js';
 import type { ShownOptions } from '../output/shown-value.js';
-import type { TimedView } from '../read/timed-view.js';
+import { lineStyle } from '../read/action-lines.js';
+import { TimedView } from '../read/timed-view.js';
 import type { AnswerPrinter } from '../sources/open-keys.js';
 import { sourceWords } from '../sources/source-words.js';
 import { type DeletionReport, deletionReports } from '../write/deletion-report.js';
@@ -45,22 +46,17 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
   readonly #options: HistoryPrinterOptions;
   readonly #isOneKey: boolean;
   /** Formats the changes if they are shown with times. */
-  #view: TimedView | undefined;
+  readonly #view: TimedView | undefined;
   /**
    * With `--limit`, the last changes so far, each as a function that returns its text. Only the
    * changes that are still in this list at the end are formatted. Without it, those not yet printed.
    */
   #latest: readonly (() => string)[] = [];
 
-  private constructor(options: HistoryPrinterOptions) {
+  constructor(options: HistoryPrinterOptions) {
     this.#options = options;
     this.#isOneKey = options.range.rangeEnd.length === 0;
-  }
-
-  static async create(options: HistoryPrinterOptions): Promise<HistoryPrinter> {
-    const printer = new HistoryPrinter(options);
-    if (options.hasTimes || options.isForPerson) printer.#view = await printer.#timedView();
-    return printer;
+    if (options.hasTimes || options.isForPerson) this.#view = this.#timedView();
   }
 
   async part(batch: HistoryBatch): Promise<void> {
@@ -116,9 +112,7 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
     return isLatest(end) && period?.until === undefined;
   }
 
-  async #timedView(): Promise<TimedView> {
-    const { TimedView } = await import('../read/timed-view.js');
-    const { lineStyle } = await import('../read/action-lines.js');
+  #timedView(): TimedView {
     const { input, names, format, terminal, hasTimes, isForPerson } = this.#options;
     const { flags, given } = input;
     const isMany = !this.#isOneKey;

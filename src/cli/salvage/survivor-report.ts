@@ -10,6 +10,7 @@ import { besideOf, salvageCommand } from '../../tools/doctor/advice.js';
 import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
 import type { Survivor, Survivors } from '../../tools/replay/examination/survivors.js';
 import { shownKey } from '../output/shown-value.js';
+import { table } from '../output/table-printer.js';
 import { printable } from './member-findings.js';
 
 const COLUMNS = ['DIRECTORY', 'MEMBER', 'COMMITTED', 'LAST ENTRY', 'TERM', 'PROBLEM'];
@@ -42,8 +43,7 @@ export function recoverySteps(
   return { command: forceNewClusterCommand(best, places[members.indexOf(best)]), salvage };
 }
 
-export async function survivorTable(members: readonly Survivor[]): Promise<Buffer> {
-  const { table } = await import('../output/table-printer.js');
+export function survivorTable(members: readonly Survivor[]): Buffer {
   return table(COLUMNS, members.map(cells));
 }
 

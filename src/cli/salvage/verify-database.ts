@@ -1,4 +1,5 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { examineDatabaseAt } from '../../tools/replay/examination/parts.js';
 import { withSource } from '../../tools/sources/open/open-source.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { verdictJson, verdictText } from '../files/verdict-text.js';
@@ -12,7 +13,6 @@ import { otherPartWarnings } from './member-findings.js';
  */
 export async function verifyDatabase(name: string, input: SourceInput): Promise<void> {
   const { terminal, format } = input;
-  const { examineDatabaseAt } = await import('../../tools/replay/examination/parts.js');
   const { file, verdict, others } = await withSource(namedSource(name, input), (opened) =>
     withProgress(terminal, format, 'verifying', async (onProgress) => {
       const path = await opened.path();

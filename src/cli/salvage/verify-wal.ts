@@ -1,4 +1,5 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { examineLog } from '../../tools/replay/examination/parts.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
@@ -15,7 +16,6 @@ export async function verifyWal(
   terminal: Terminal,
   format: OutputFormat,
 ): Promise<void> {
-  const { examineLog } = await import('../../tools/replay/examination/parts.js');
   const { verdict, others } = await withProgress(terminal, format, 'verifying', (onProgress) =>
     examineLog(nodeFs, path, onProgress),
   );

@@ -6,7 +6,10 @@
 
 import { readFileSync } from 'node:fs';
 import { isUnderNohup } from '../../base/platform/process/nohup.js';
-import type { NotifyServiceManager } from '../../base/platform/process/service-manager.js';
+import {
+  type NotifyServiceManager,
+  serviceManagerAt,
+} from '../../base/platform/process/service-manager.js';
 import { raise } from '../../base/platform/process/signals.js';
 import { SYSTEM_NAME } from '../../base/platform/process/system-name.js';
 import type { ServeEnd, ServeHost, StopSignal } from '../../server/serve.js';
@@ -66,7 +69,6 @@ export function processNotifier(): { readonly notifyServiceManager?: NotifyServi
   if (socket === '') return {};
   return {
     async notifyServiceManager(state) {
-      const { serviceManagerAt } = await import('../../base/platform/process/service-manager.js');
       await serviceManagerAt(socket)(state);
     },
   };

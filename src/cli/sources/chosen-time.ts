@@ -1,3 +1,4 @@
+import { hasManifests } from '../../tools/sources/open/stored-history.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import type { SourceState } from '../../tools/sources/source-diff.js';
 import {
@@ -24,7 +25,6 @@ export async function wantedState(
   const { timeMillis: millis, ageMillis } = state;
   if (millis === undefined) return { state };
   if (name !== undefined) {
-    const { hasManifests } = await import('../../tools/sources/open/stored-history.js');
     if (await hasManifests(name)) return { state };
   }
   return { state: {}, moment: { millis, ageMillis } };

@@ -6,9 +6,11 @@ import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import { undoneBySignals } from '../frame/terminal/interruption.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
-import type { App } from './app.js';
+import { App } from './app.js';
+import { KeyListing } from './key-listing.js';
 import type { ListingContext } from './listing-page.js';
 import type { Navigation, Page } from './page.js';
+import { listingReport } from './reports.js';
 
 interface DisplayOptions {
   readonly terminal: Terminal;
@@ -31,7 +33,6 @@ interface DisplayOptions {
 /**
  * The output of one run of `top`: a full-screen view if the terminal allows it, and otherwise a
  * report that is printed once. `show-cluster.ts` and `show-file.ts` both write through this class.
- * The code of the pages is loaded only when it is used.
  */
 export class Display {
   readonly options: DisplayOptions;
@@ -46,7 +47,7 @@ export class Display {
   }
 
   /** Prepares the full-screen view. Returns undefined if none is possible, or JSON is wanted. */
-  async newApp(): Promise<App | undefined> {
+  newApp(): App | undefined {
     const { terminal, format, flags } = this.options;
     const { outIsTerminal, environment } = terminal;
     if (outIsTerminal !== true || format === 'json') return undefined;
@@ -56,7 +57,6 @@ export class Display {
       terminal.error('This terminal (TERM=dumb) cannot show a live view.\n');
       return undefined;
     }
-    const { App } = await import('./app.js');
     return new App({
       input: stdin,
       output: process.stdout,
@@ -85,8 +85,6 @@ export class Display {
 
   /** Prints the keys and directories directly below the prefix. */
   async printKeys(source: KeySource): Promise<void> {
-    const { KeyListing } = await import('./key-listing.js');
-    const { listingReport } = await import('./reports.js');
     const { format, write } = this.options;
     const listing = new KeyListing({ source, prefix: this.prefix, separator: this.separator });
     for await (const text of listingReport(listing, format)) await write(text);

@@ -8,15 +8,20 @@ import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { type ClusterChoice, chooseCluster } from '../../client/one-cluster.js';
 import { readMetrics } from '../../client/server-metrics.js';
+import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import type { KeySource } from '../../tools/sources/source.js';
-import type { ClusterMonitor } from '../../tools/top/cluster-monitor.js';
+import { ClusterMonitor } from '../../tools/top/cluster-monitor.js';
 import type { ConnectMember, MemberConnection } from '../../tools/top/member-probe.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import type { App } from './app.js';
+import { clientsPage } from './clients-page.js';
+import { ClusterPage } from './cluster-page.js';
 import type { Display } from './display.js';
+import { ListingPage } from './listing-page.js';
 import type { Page } from './page.js';
+import { clusterRecord, clusterReport } from './reports.js';
 
 /** What the pages and reports read from. */
 interface OpenCluster {
@@ -41,7 +46,7 @@ export async function showCluster(
   startsWithKeys: boolean,
 ): Promise<void> {
   const cluster = await openCluster(display, session);
-  const app = await display.newApp();
+  const app = display.newApp();
   try {
     if (app !== undefined) await showPages(display, app, cluster, startsWithKeys);
     else if (startsWithKeys) await display.printKeys(cluster.source);
@@ -60,8 +65,6 @@ async function openCluster(
   const client = await session.client(endpoints);
   // If no server answers, this call fails and the command exits with the reason.
   await client.maintenance.status(session.deadline());
-  const { ClusterSource } = await import('../../tools/sources/cluster-source.js');
-  const { ClusterMonitor } = await import('../../tools/top/cluster-monitor.js');
   const callOptions = () => session.deadline();
   const connect = (endpoint: string) => connectMember(session, endpoint, options.terminal);
   // Serializable reads work without a leader, so the keys can be shown during an outage too.
@@ -128,9 +131,6 @@ async function showPages(
   { endpoints, client, source, monitor, connect, callOptions }: OpenCluster,
   startsWithKeys: boolean,
 ): Promise<void> {
-  const { ClusterPage } = await import('./cluster-page.js');
-  const { ListingPage } = await import('./listing-page.js');
-  const { clientsPage } = await import('./clients-page.js');
   const context = display.listingContext(app, source, () => undefined, client.watch);
   const memberEndpoints = (): readonly string[] => {
     const known = monitor.state().members.flatMap(({ endpoint }) => endpoint || []);
@@ -157,7 +157,6 @@ async function printState({ options }: Display, monitor: ClusterMonitor): Promis
   await new Promise<void>((resolve) => nodeClock.setTimer(options.flags.interval, resolve));
   await monitor.sample();
   const state = monitor.state();
-  const { clusterRecord, clusterReport } = await import('./reports.js');
   await options.write(options.format === 'json' ? clusterRecord(state) : clusterReport(state));
   const reason = monitor.whyIncomplete();
   if (reason !== undefined) {

@@ -1,6 +1,7 @@
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import type { Display } from './display.js';
+import { ListingPage } from './listing-page.js';
 
 /** Time between two redraws of the screen while a file is being read. */
 const PROGRESS_MILLIS = 250;
@@ -16,7 +17,7 @@ type WithFile = (
  * directory or a log. There are no members to show then, so it starts with the list of keys.
  */
 export async function showFile(display: Display, withFile: WithFile): Promise<void> {
-  const app = await display.newApp();
+  const app = display.newApp();
   if (app === undefined) return withFile((source) => display.printKeys(source), undefined);
 
   let progress: string | undefined;
@@ -29,7 +30,6 @@ export async function showFile(display: Display, withFile: WithFile): Promise<vo
     app.redraw();
   };
   await withFile(async (source) => {
-    const { ListingPage } = await import('./listing-page.js');
     const context = display.listingContext(app, source, () => progress);
     await display.run(app, [new ListingPage(context, display.prefix)]);
     // Let stderr through again: if the file lacks some keys, a warning about that is printed next.

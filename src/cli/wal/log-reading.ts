@@ -3,7 +3,7 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { LogOutcomes } from '../../member/replay/outcomes/log-outcomes.js';
 import type { LogReaderOptions } from '../../storage/offline/log-reader.js';
-import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
+import { MemberLog } from '../../tools/replay/outcomes/member-log.js';
 import type { LogLimits } from '../../tools/wal/log-limits.js';
 import { badArguments, incompleteLog } from '../exit.js';
 import { ProgressLine } from '../frame/terminal/progress-line.js';
@@ -82,7 +82,6 @@ export class LogDisplay {
     walDirectory: string,
     onRecord?: LogReaderOptions['onRecord'],
   ): Promise<MemberLog> {
-    const { MemberLog } = await import('../../tools/replay/outcomes/member-log.js');
     const options = { onProgress: this.onProgress, onRecord };
     if (walDirectory === '') return MemberLog.open(nodeFs, paths, options);
     if (paths.length > 1) throw badArguments('with --wal-dir, name only the data directory');

@@ -3,11 +3,14 @@ import { valueFlag } from '../../base/flags/declaration.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { contextOf, onlyStoreOf } from '../../cli/backup/backup-context.js';
+import { openDestination } from '../../cli/backup/backup-destination.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
+import { followerClient, followerFailure } from '../../cli/backup/follower-client.js';
 import { INCLUDE_FLAGS } from '../../cli/backup/include-flags.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { filesText, savedText } from '../../cli/backup/saved-text.js';
+import { chooseSource } from '../../cli/backup/source-choice.js';
 import { QUIET_FLAG } from '../../cli/backup/store-arguments.js';
 import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -15,8 +18,8 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
 import { ENCRYPTION_FLAGS } from '../../cli/sources/key-flags.js';
-
 import { compressionOf } from '../../tools/backup/compression/compression-kind.js';
+import { followBackups, requireAllRevisions } from '../../tools/backup/making/follow-backups.js';
 import { OutcomeRecorder } from '../../tools/backup/metrics/outcome-recorder.js';
 import type { FollowerEvent } from '../../tools/backup/segments/follower-options.js';
 import type { BackupStore } from '../../tools/backup/store.js';
@@ -77,14 +80,8 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     if (flags.interval <= 0) throw badArguments('--interval must be above 0');
     if (flags['give-up-after'] < 0) throw badArguments('--give-up-after must not be negative');
     this.requireFormat();
-    const retention = await retentionOf(flags);
+    const retention = retentionOf(flags);
     offerNativeCrc32c(loadNativeCrc32c);
-    const { openDestination } = await import('../../cli/backup/backup-destination.js');
-    const { followBackups, requireAllRevisions } = await import(
-      '../../tools/backup/making/follow-backups.js'
-    );
-    const { chooseSource } = await import('../../cli/backup/source-choice.js');
-    const { followerClient, followerFailure } = await import('../../cli/backup/follower-client.js');
     const metrics = new OutcomeRecorder(flags['metrics-file'], (problem) => this.#log(problem));
     await this.withSession(async (session) => {
       try {

@@ -1,12 +1,25 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
+import { backupFailure } from '../../cli/backup/backup-failure.js';
+import {
+  backupsJson,
+  backupsText,
+  storeWarnings,
+  timelineLines,
+} from '../../cli/backup/list-report.js';
+import { spanJson, spansText } from '../../cli/backup/span-report.js';
 import { STORE_FLAG, storeArguments, warningsTo } from '../../cli/backup/store-arguments.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { columns } from '../../cli/output/columns.js';
-import type { Inventory } from '../../tools/backup/inventory.js';
+import { table } from '../../cli/output/table-printer.js';
+import { type Inventory, readInventory } from '../../tools/backup/inventory.js';
+import { parseLength } from '../../tools/backup/period.js';
+import { windowProblems } from '../../tools/backup/spans.js';
+import { noBackups } from '../../tools/backup/stores/no-backups.js';
+import { openStore } from '../../tools/backup/stores/open-store.js';
 
 const FLAGS = {
   spans: boolFlag('list only the ranges available for point-in-time recovery'),
@@ -46,9 +59,6 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
     const { location, names } = storeArguments('backup list', flags.from, positionals);
     if (names.length > 0) throw badArguments('backup list takes a store, not one of its backups');
     this.requireFormat();
-    const { backupFailure } = await import('../../cli/backup/backup-failure.js');
-    const { parseLength } = await import('../../tools/backup/period.js');
-    const { windowProblems } = await import('../../tools/backup/spans.js');
     const maxAgeMillis =
       flags['max-age'] === '' ? undefined : parseLength(flags['max-age'], '--max-age');
     const inventory = await this.#read(location).catch((error: unknown) => {
@@ -62,10 +72,6 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
   }
 
   async #print(inventory: Inventory, onlySpans: boolean): Promise<void> {
-    const { backupsJson, backupsText, timelineLines } = await import(
-      '../../cli/backup/list-report.js'
-    );
-    const { spanJson, spansText } = await import('../../cli/backup/span-report.js');
     const { format } = this;
     const { spans, nowMillis } = inventory;
     if (format === 'json') {
@@ -75,7 +81,6 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
       for (const json of lines) await this.write(`${JSON.stringify(json)}\n`);
       return;
     }
-    const { table } = await import('../../cli/output/table-printer.js');
     const layout = (heads: string[], rows: string[][]): string =>
       format === 'table' ? table(heads, rows).toString() : columns([heads, ...rows]);
     await this.write(
@@ -89,13 +94,9 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
    * @throws CommandFailure if the location has no backups and was probably named by mistake
    */
   async #read(location: string): Promise<Inventory> {
-    const { openStore } = await import('../../tools/backup/stores/open-store.js');
-    const { readInventory } = await import('../../tools/backup/inventory.js');
-    const { storeWarnings } = await import('../../cli/backup/list-report.js');
     const store = await openStore(location, warningsTo(this.terminal));
     const inventory = await readInventory(store);
     if (inventory.entries.length === 0) {
-      const { noBackups } = await import('../../tools/backup/stores/no-backups.js');
       const { message, isUnused } = await noBackups(location, store);
       if (!isUnused) throw new CommandFailure(ExitCode.Error, message);
       this.terminal.error(`Warning: ${message}\n`);

@@ -19,9 +19,13 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
+import { backupError } from '../../tools/backup/backup-error.js';
 import type { Retention } from '../../tools/backup/retention/policy.js';
-import type { Pruned, PruneSummary } from '../../tools/backup/retention/prune.js';
+import { type Pruned, type PruneSummary, pruneStore } from '../../tools/backup/retention/prune.js';
 import type { Selection } from '../../tools/backup/retention/retention.js';
+import { splitBackupName } from '../../tools/backup/stores/backup-location.js';
+import { noBackups } from '../../tools/backup/stores/no-backups.js';
+import { openStore } from '../../tools/backup/stores/open-store.js';
 
 /** In restic, `--tag a,b` selects fewer backups than `--tag a --tag b`, so it must not mean that. */
 const SINGLE_TAGS: ValueType<'strings'> = {
@@ -81,10 +85,6 @@ export default class BackupPrune extends OfflineCommand<typeof FLAGS> {
     const { location, retention, selection } = await whatToPrune(flags, positionals);
     const onWarning = warningsTo(this.terminal);
     if (retention?.ambiguity !== undefined) onWarning(retention.ambiguity);
-    const { pruneStore } = await import('../../tools/backup/retention/prune.js');
-    const { openStore } = await import('../../tools/backup/stores/open-store.js');
-    const { noBackups } = await import('../../tools/backup/stores/no-backups.js');
-    const { backupError } = await import('../../tools/backup/backup-error.js');
     const isDryRun = flags['dry-run'];
     const print = async (json: object, text: string): Promise<void> => {
       if (isJson) await this.write(`${JSON.stringify(json)}\n`);
@@ -151,10 +151,8 @@ async function whatToPrune(
   flags: FlagValues<typeof FLAGS>,
   positionals: readonly string[],
 ): Promise<PruneRequest> {
-  const { splitBackupName } = await import('../../tools/backup/stores/backup-location.js');
-  const { backupError } = await import('../../tools/backup/backup-error.js');
   const typed = storeArguments('backup prune', flags.from, positionals);
-  const retention = await retentionOf(flags);
+  const retention = retentionOf(flags);
   const inPath = await splitBackupName(typed.location).catch((error: unknown) => {
     throw backupError(error);
   });

@@ -3,6 +3,10 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { shellWord } from '../../base/shell-word.js';
 import { contextOf, staticPodsOf, withContext } from '../../cli/backup/backup-context.js';
+import { backupFailure } from '../../cli/backup/backup-failure.js';
+import { requireWholeNode } from '../../cli/backup/node-report.js';
+import { NodeRestore } from '../../cli/backup/node-restore.js';
+import { putBackKeys } from '../../cli/backup/partial-restore.js';
 import {
   type BackupRestoreFlags,
   checkRestoreFlags,
@@ -10,21 +14,27 @@ import {
   BACKUP_RESTORE_FLAGS as FLAGS,
   resolvedInput,
 } from '../../cli/backup/restore-flags.js';
-import type { RestoreReport } from '../../cli/backup/restore-report.js';
+import { type RestoreReport, reportJson, reportText } from '../../cli/backup/restore-report.js';
 import { restoreWords } from '../../cli/backup/restore-words.js';
+import { withKnownMembers } from '../../cli/backup/restored-members.js';
 import { type SnapshotOutput, snapshotOutput } from '../../cli/backup/snapshot-output.js';
 import { chosenLocation, storeArguments, warningsTo } from '../../cli/backup/store-arguments.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { dataDirectoryOf, RestoreCommand } from '../../cli/frame/bases/restore-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { PROGRAMS, type ProgramName, type Section } from '../../cli/frame/catalog/programs.js';
 import { harmlessVariables } from '../../cli/frame/connection/environment.js';
+import { callFailure, Session } from '../../cli/frame/connection/session.js';
 import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
 import { isJson } from '../../cli/reading.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState } from '../../cli/sources/source-flags.js';
 import { RpcError } from '../../protocol/proto/errors.js';
+import { restoreCluster } from '../../tools/backup/restore/data-directories.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
+import { revisionBumpFor } from '../../tools/backup/restore/revision-bump.js';
+import { snapshotFileOf } from '../../tools/backup/restore/snapshot-file.js';
+import { hasMember } from '../../tools/files/snapshot-restore/restore-target.js';
 import {
   type Source,
   type SourceOptions,
@@ -80,7 +90,6 @@ export default class BackupRestore extends RestoreCommand {
     // A restore into files accepts any format of `-w`, and prints plain text for all but JSON.
     const format = isIntoCluster ? this.requireFormat() : this.format;
     const options = sourceOptions({ terminal, flags, format, state });
-    const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const withBackup: WithBackup = async (keptPrefix, work) => {
       const location = await chosenLocation(named, flags.tag, terminal);
       const words = restoreWords('etcdkit backup restore', this.argv, flags);
@@ -111,7 +120,6 @@ export default class BackupRestore extends RestoreCommand {
     options: SourceOptions,
     withBackup: WithBackup,
   ): Promise<void> {
-    const { NodeRestore } = await import('../../cli/backup/node-restore.js');
     const target = dataTargetOf(given);
     const typed =
       staticPods && target !== 'nothing'
@@ -150,8 +158,6 @@ export default class BackupRestore extends RestoreCommand {
   }
 
   async #report(report: RestoreReport, isStdoutTaken: boolean): Promise<void> {
-    const { reportJson, reportText } = await import('../../cli/backup/restore-report.js');
-    const { requireWholeNode } = await import('../../cli/backup/node-report.js');
     const text = isJson(this.format) ? reportJson(report) : reportText(report);
     if (isStdoutTaken) this.terminal.error(text);
     else await this.write(text);
@@ -163,7 +169,6 @@ export default class BackupRestore extends RestoreCommand {
     flags: BackupRestoreFlags,
     output: SnapshotOutput,
   ): Promise<RestoredData> {
-    const { snapshotFileOf } = await import('../../tools/backup/restore/snapshot-file.js');
     await this.prepareBackup(snapshot);
     const settings = {
       skipsHashCheck: flags['skip-hash-check'],
@@ -189,7 +194,6 @@ export default class BackupRestore extends RestoreCommand {
    */
   async #keepsMember(flags: BackupRestoreFlags): Promise<boolean> {
     if (!flags['if-missing']) return false;
-    const { hasMember } = await import('../../tools/files/snapshot-restore/restore-target.js');
     const directory = dataDirectoryOf(flags);
     if (!(await hasMember(nodeFs, directory))) return false;
     await this.write(
@@ -207,9 +211,7 @@ export default class BackupRestore extends RestoreCommand {
     isDisposable: boolean,
   ): Promise<RestoredData> {
     await this.prepareBackup(snapshot);
-    const { withKnownMembers } = await import('../../cli/backup/restored-members.js');
     const { flags, notices } = await withKnownMembers(snapshot, given, names);
-    const { restoreCluster } = await import('../../tools/backup/restore/data-directories.js');
     const listed = names.has('initial-cluster') ? flags['initial-cluster'] : undefined;
     const restored = flags['all-members']
       ? await undoneBySignals((signal) =>
@@ -236,9 +238,6 @@ export default class BackupRestore extends RestoreCommand {
     source: Source,
     sourceOptions: SourceOptions,
   ): Promise<void> {
-    const { putBackKeys } = await import('../../cli/backup/partial-restore.js');
-    const { callFailure, Session } = await import('../../cli/frame/connection/session.js');
-    const { PROGRAMS } = await import('../../cli/frame/catalog/programs.js');
     const { flags: values, given } = this.parsedArguments;
     const session = await Session.open({
       terminal: this.terminal,
@@ -269,7 +268,6 @@ async function bumped(
   flags: BackupRestoreFlags,
 ): Promise<BackupRestoreFlags> {
   if (flags.for === '' || flags['bump-revision'] > 0n) return flags;
-  const { revisionBumpFor } = await import('../../tools/backup/restore/revision-bump.js');
   const bump = revisionBumpFor(snapshot, nodeClock.wallMillis());
   return { ...flags, 'bump-revision': BigInt(bump), 'mark-compacted': true };
 }

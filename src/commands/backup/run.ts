@@ -6,12 +6,15 @@ import { formatGoMillis } from '../../base/go-format.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { contextOf, onlyStoreOf } from '../../cli/backup/backup-context.js';
-import type { Destination } from '../../cli/backup/backup-destination.js';
+import { type Destination, openDestination } from '../../cli/backup/backup-destination.js';
+import { backupFailure } from '../../cli/backup/backup-failure.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
 import { INCLUDE_FLAGS } from '../../cli/backup/include-flags.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { filesText, savedText } from '../../cli/backup/saved-text.js';
+import { SnapshotInput } from '../../cli/backup/snapshot-input.js';
+import { chooseSource } from '../../cli/backup/source-choice.js';
 import { QUIET_FLAG } from '../../cli/backup/store-arguments.js';
 import { badArguments, CommandFailure } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -28,12 +31,19 @@ import {
   type Compression,
   compressionOf,
 } from '../../tools/backup/compression/compression-kind.js';
-import type { BackupEvent, BackupJob } from '../../tools/backup/making/make-backup.js';
-import type { Schedule } from '../../tools/backup/making/schedule.js';
+import {
+  type BackupEvent,
+  type BackupJob,
+  makeBackup,
+} from '../../tools/backup/making/make-backup.js';
+import { runOnSchedule, Schedule } from '../../tools/backup/making/schedule.js';
 import { recordOutcome } from '../../tools/backup/metrics/outcome-recorder.js';
 import type { Retention } from '../../tools/backup/retention/policy.js';
+import { packedSnapshot } from '../../tools/backup/snapshot-stream.js';
 import type { BackupStore } from '../../tools/backup/store.js';
+import { openStore } from '../../tools/backup/stores/open-store.js';
 import { validTags } from '../../tools/backup/tags.js';
+import { v2Warning } from '../../tools/backup/v2-keys.js';
 
 const FLAGS = {
   to: valueFlag(
@@ -126,8 +136,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       throw badArguments(message);
     }
     this.requireFormat();
-    const retention = await retentionOf(flags);
-    const schedule = await scheduleOf(flags.schedule);
+    const retention = retentionOf(flags);
+    const schedule = scheduleOf(flags.schedule);
     const tags = validTags(flags.tag);
     const needsStore =
       retention !== undefined || tags.length > 0 || flags.schedule + flags['metrics-file'] !== '';
@@ -138,7 +148,6 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     }
     checkFileFlags(flags);
     offerNativeCrc32c(loadNativeCrc32c);
-    const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const fail = (error: unknown): never => {
       throw backupFailure(error);
     };
@@ -150,8 +159,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
           : this.#runOnSchedule(plan, schedule, signal),
       );
     };
-    if (flags.from !== '') return backUpFrom(await this.#fileOrigin(flags)).catch(fail);
-    const { chooseSource } = await import('../../cli/backup/source-choice.js');
+    if (flags.from !== '') return backUpFrom(this.#fileOrigin(flags)).catch(fail);
     await this.withSession((session) => {
       const origin = { open: () => chooseSource(session), close: () => session.close() };
       return (flags.to === STDOUT ? this.#writeOut(session, flags) : backUpFrom(origin)).catch(
@@ -160,8 +168,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     });
   }
 
-  async #fileOrigin(flags: FlagValues<typeof FLAGS>): Promise<Origin> {
-    const { SnapshotInput } = await import('../../cli/backup/snapshot-input.js');
+  #fileOrigin(flags: FlagValues<typeof FLAGS>): Origin {
     const onProgress = progressDisplay(this.terminal, this.format);
     return new SnapshotInput(flags.from, momentOf(flags['taken-at'], '--taken-at')?.millis, {
       onProgress,
@@ -176,7 +183,6 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     flags: FlagValues<typeof FLAGS>,
     context: Context,
   ): Promise<Omit<Plan, 'origin' | 'retention' | 'tags'>> {
-    const { openDestination } = await import('../../cli/backup/backup-destination.js');
     const { to, 'metrics-file': metricsFile } = flags;
     try {
       const compression = compressionOf(flags.compression);
@@ -209,9 +215,6 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   }
 
   async #runOnSchedule(plan: Plan, schedule: Schedule, signal: AbortSignal): Promise<void> {
-    const { runOnSchedule } = await import('../../tools/backup/making/schedule.js');
-    const { backupFailure } = await import('../../cli/backup/backup-failure.js');
-    const { openStore } = await import('../../tools/backup/stores/open-store.js');
     await runOnSchedule({
       schedule,
       clock: nodeClock,
@@ -258,7 +261,6 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     signal: AbortSignal,
     due?: number,
   ): Promise<readonly unknown[]> {
-    const { makeBackup } = await import('../../tools/backup/making/make-backup.js');
     const isJson = this.requireFormat() === 'json';
     const progress = new ProgressLine(this.terminal, nodeClock, 'fetching snapshot');
     const { laterFailures } = await makeBackup({
@@ -296,9 +298,6 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   /** For `--to -`: writes the compressed snapshot to standard output. */
   async #writeOut(session: Session, flags: FlagValues<typeof FLAGS>): Promise<void> {
     const keys = await encryptionKeysOf(flags, this.terminal);
-    const { packedSnapshot } = await import('../../tools/backup/snapshot-stream.js');
-    const { chooseSource } = await import('../../cli/backup/source-choice.js');
-    const { v2Warning } = await import('../../tools/backup/v2-keys.js');
     const source = await chooseSource(session);
     const omitted = v2Warning({ omits_v2_keys: source.hasV2Keys || undefined });
     if (omitted !== undefined) this.terminal.error(`Warning: ${omitted}\n`);
@@ -312,9 +311,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
 }
 
 /** @throws CommandFailure */
-async function scheduleOf(text: string): Promise<Schedule | undefined> {
+function scheduleOf(text: string): Schedule | undefined {
   if (text === '') return undefined;
-  const { Schedule } = await import('../../tools/backup/making/schedule.js');
   try {
     return Schedule.parse(text);
   } catch (error) {

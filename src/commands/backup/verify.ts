@@ -3,7 +3,10 @@ import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declarati
 import { isFile } from '../../base/platform/files/path-kinds.js';
 import { ToolError } from '../../base/tool-error.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
+import { drillInProcess } from '../../cli/backup/drill-member.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
+import { resetReport } from '../../cli/backup/reset-report.js';
+import { windowJson, windowText } from '../../cli/backup/span-report.js';
 import {
   chosenLocation,
   QUIET_FLAG,
@@ -12,6 +15,7 @@ import {
   TAG_FLAG,
 } from '../../cli/backup/store-arguments.js';
 import { PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
+import { readEncryptionConfig } from '../../cli/decoding/encryption-file.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
@@ -19,8 +23,13 @@ import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import type { Context } from '../../cli/frame/connection/contexts-file.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
+import { parseLength } from '../../tools/backup/period.js';
 import { isLatest, type RecoveryTarget } from '../../tools/backup/recovery-target.js';
-import type { BackupCheck, CheckOptions } from '../../tools/backup/restore/check-backups.js';
+import {
+  type BackupCheck,
+  type CheckOptions,
+  checkBackups,
+} from '../../tools/backup/restore/check-backups.js';
 import type { WindowDemand } from '../../tools/backup/spans.js';
 import { unpacking } from '../../tools/sources/open/open-source.js';
 
@@ -77,12 +86,8 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     const { flags, positionals } = withContext(input, context, this.terminal);
     const named = storeArguments('backup verify', flags.from, positionals);
     const format = this.requireFormat();
-    const { state, demand } = await whatToCheck(flags);
+    const { state, demand } = whatToCheck(flags);
     const path = await chosenLocation(named, flags.tag, this.terminal);
-    const { windowJson, windowText } = await import('../../cli/backup/span-report.js');
-    const { checkBackups } = await import('../../tools/backup/restore/check-backups.js');
-    const { resetReport } = await import('../../cli/backup/reset-report.js');
-    const { drillInProcess } = await import('../../cli/backup/drill-member.js');
     const options = sourceOptions({ terminal: this.terminal, flags, format, state });
     const configs = await atRestConfigs(flags['encryption-provider-config'], context);
     const limitations = new Set<string>();
@@ -137,10 +142,11 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
  * Reads the flags that choose the backups, and checks that they can be used together.
  * @throws CommandFailure, ToolError
  */
-async function whatToCheck(
-  flags: FlagValues<typeof FLAGS>,
-): Promise<{ readonly state: RecoveryTarget; readonly demand: WindowDemand | undefined }> {
-  const demand = await demandOf(flags.window, flags['max-age']);
+function whatToCheck(flags: FlagValues<typeof FLAGS>): {
+  readonly state: RecoveryTarget;
+  readonly demand: WindowDemand | undefined;
+} {
+  const demand = demandOf(flags.window, flags['max-age']);
   if (flags['metrics-file'] !== '' && !flags.drill && demand === undefined) {
     throw badArguments('--metrics-file needs --drill, --window or --max-age');
   }
@@ -163,10 +169,7 @@ async function atRestConfigs(
   path: string,
   context: Context,
 ): Promise<Pick<CheckOptions, 'atRestConfig' | 'fallbackConfig'>> {
-  const read = async (file: string) => {
-    const { readEncryptionConfig } = await import('../../cli/decoding/encryption-file.js');
-    return { path: file, keys: await readEncryptionConfig(file) };
-  };
+  const read = async (file: string) => ({ path: file, keys: await readEncryptionConfig(file) });
   if (path !== '') return { atRestConfig: await read(path) };
   // The context's file may be on the nodes only.
   const stored = String(context['encryption-provider-config'] ?? '');
@@ -177,9 +180,8 @@ async function atRestConfigs(
  * Parses `--window` and `--max-age`. Returns undefined if neither is given.
  * @throws ToolError
  */
-async function demandOf(window: string, maxAge: string): Promise<WindowDemand | undefined> {
+function demandOf(window: string, maxAge: string): WindowDemand | undefined {
   if (window + maxAge === '') return undefined;
-  const { parseLength } = await import('../../tools/backup/period.js');
   return {
     windowMillis: window === '' ? 0 : parseLength(window, '--window'),
     maxAgeMillis: parseLength(maxAge || DEFAULT_MAX_AGE, '--max-age'),

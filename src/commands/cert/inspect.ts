@@ -5,6 +5,7 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName } from '../../cli/frame/catalog/programs.js';
 import { tlsOptions } from '../../cli/frame/connection/tls-options.js';
 import { UnsupportedFormatError } from '../../cli/output/printer.js';
+import { table } from '../../cli/output/table-printer.js';
 import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';
 import { type Inspection, inspect } from '../../tools/cluster/certificates/inspection.js';
 
@@ -31,22 +32,20 @@ the chain of the TLS server at an endpoint. If a client would not trust that ser
     await this.withSession(async (session, printer) => {
       const tls = tlsOptions(session.flags, new Set(), undefined) ?? {};
       const found = await inspect(target, tls, session.flags['command-timeout']);
-      this.terminal.out(await render(found, printer.format));
+      this.terminal.out(render(found, printer.format));
       if (found.problem !== undefined) this.terminal.error(`${found.problem}\n`);
     });
   }
 }
 
-async function render(found: Inspection, format: string): Promise<string | Buffer> {
+function render(found: Inspection, format: string): string | Buffer {
   switch (format) {
     case 'simple':
       return inspectionText(found);
     case 'json':
       return `${JSON.stringify(found.certificates)}\n`;
-    case 'table': {
-      const { table } = await import('../../cli/output/table-printer.js');
+    case 'table':
       return table(INSPECTION_COLUMNS, found.certificates.map(inspectionRow));
-    }
     default:
       throw new UnsupportedFormatError(format);
   }

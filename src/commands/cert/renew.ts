@@ -4,6 +4,8 @@ import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { BaseCommand } from '../../cli/frame/bases/base-command.js';
 import type { ProgramName } from '../../cli/frame/catalog/programs.js';
+import { dayText } from '../../tools/cluster/certificates/authority.js';
+import { renewCertificates } from '../../tools/cluster/certificates/renewal.js';
 
 const FLAGS = {
   ...ISSUING_FLAGS,
@@ -47,8 +49,6 @@ The CA certificate and key must be among the files, as in the output of "cluster
     const [withinDays, authorityDays] = (['within-days', 'authority-days'] as const).map((name) =>
       given.has(name) ? checkedDays(name, flags[name]) : undefined,
     );
-    const { dayText } = await import('../../tools/cluster/certificates/authority.js');
-    const { renewCertificates } = await import('../../tools/cluster/certificates/renewal.js');
     const files = await renewCertificates({
       ...issuing,
       paths: positionals,

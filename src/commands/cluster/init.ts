@@ -9,6 +9,7 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { BaseCommand } from '../../cli/frame/bases/base-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { columns } from '../../cli/output/columns.js';
+import { writeClusterFiles } from '../../tools/cluster/setup/cluster-files.js';
 import { checkedHost, plannedMembers } from '../../tools/cluster/setup/planned-members.js';
 import {
   clientUrl,
@@ -85,7 +86,6 @@ The ports are 2379 and 2380 unless given. Without --authority-cert, new CAs are 
       authorityDays: checkedDays('authority-days', flags['authority-days']),
       nowMillis: Date.now(),
     };
-    const { writeClusterFiles } = await import('../../tools/cluster/setup/cluster-files.js');
     const { notAfterMillis, warnings } = await writeClusterFiles(plan);
     for (const warning of warnings) this.terminal.error(`Warning: ${warning}\n`);
 

@@ -17,7 +17,8 @@ import { databaseOnlyPath } from '../../cli/sources/database-only.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
 import { nothingSelected, requireKnownKinds } from '../../tools/decoding/selection-matches.js';
-import type { DiskUsage } from '../../tools/files/keys/disk-usage.js';
+import { SelectionScan } from '../../tools/decoding/selection-scan.js';
+import { type DiskUsage, diskUsage } from '../../tools/files/keys/disk-usage.js';
 import { type Source, withSource } from '../../tools/sources/open/open-source.js';
 
 /** The values of `--by`. */
@@ -91,8 +92,6 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
       format,
       state: chosenState(flags),
     });
-    const { diskUsage } = await import('../../tools/files/keys/disk-usage.js');
-    const { SelectionScan } = await import('../../tools/decoding/selection-scan.js');
     const selection = selectionOf(flags);
     const scan = selection && new SelectionScan(selection, await decodeOptions(flags));
     const measure = async (opened: Source): Promise<DiskUsage> => {
@@ -123,7 +122,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
       for (const line of diskUsageJsonLines(usage, by, limit)) await this.write(line);
       return;
     }
-    await this.write(await diskUsageTable(usage, by, limit, format));
+    await this.write(diskUsageTable(usage, by, limit, format));
     await this.write(diskUsageSummary(usage));
   }
 

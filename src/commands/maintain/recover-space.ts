@@ -9,9 +9,11 @@ import type { Session } from '../../cli/frame/connection/session.js';
 import { columns } from '../../cli/output/columns.js';
 import { shownKey } from '../../cli/output/shown-value.js';
 import { progressDisplay } from '../../cli/reading.js';
+import { readMetrics } from '../../client/server-metrics.js';
 import type { ClusterState, ConnectedMember } from '../../tools/cluster/maintain/members.js';
 import { recoverySteps } from '../../tools/cluster/maintain/plan.js';
-import type { DiskUsage, PrefixUsage } from '../../tools/files/keys/disk-usage.js';
+import { parseMetrics, total } from '../../tools/doctor/series/metrics.js';
+import { type DiskUsage, diskUsage, type PrefixUsage } from '../../tools/files/keys/disk-usage.js';
 import { withSource } from '../../tools/sources/open/open-source.js';
 
 /** Number of path segments by which keys are grouped, as in `data du`. */
@@ -86,8 +88,6 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof CONFIRM
 
   /** Reads a member's quota from its metrics. Returns undefined if they cannot be read. */
   async #quotaOf({ tls, flags }: Session, endpoint: string): Promise<number | undefined> {
-    const { readMetrics } = await import('../../client/server-metrics.js');
-    const { parseMetrics, total } = await import('../../tools/doctor/series/metrics.js');
     const source = { endpoint, path: '/metrics', tls, environment: this.terminal.environment };
     const text = await readMetrics(source, flags['command-timeout']).catch((error: unknown) => {
       this.terminal.error(`the quota is unknown, and is not checked: ${errorMessage(error)}\n`);
@@ -104,7 +104,6 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof CONFIRM
   ): Promise<DiskUsage> {
     const voters = members.filter(({ isLearner }) => !isLearner);
     const source = voters.find(({ id }) => id !== leader) ?? voters[0];
-    const { diskUsage } = await import('../../tools/files/keys/disk-usage.js');
     const location = {
       name: source?.name ?? '',
       client: source?.client ?? (await session.client()),

@@ -12,7 +12,7 @@ import { diffTrouble, EXIT_DIFFERENT } from '../../cli/read/diff-exit.js';
 import { databaseOnlyPath } from '../../cli/sources/database-only.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { UNPACK_FLAGS } from '../../cli/sources/source-flags.js';
-import type { LiveEntry } from '../../tools/files/keys/live-entries.js';
+import { type LiveEntry, liveEntries } from '../../tools/files/keys/live-entries.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
 
 const FLAGS = {
@@ -59,7 +59,6 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
 
   /** Prints a line for each key that differs, and a summary. Returns the numbers of such keys. */
   async #compare(before: Source, after: Source, asJson: boolean, comparesRevisions: boolean) {
-    const { liveEntries } = await import('../../tools/files/keys/live-entries.js');
     const equality = comparesRevisions ? 'revisions' : 'lease';
     const counts = { added: 0, removed: 0, changed: 0 };
     const paths = [

@@ -17,6 +17,11 @@ import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
 import type { OutputFormat } from '../../cli/output/output-format.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
+import {
+  kubernetesEntryText,
+  rowWithObjects,
+  yamlEntryText,
+} from '../../cli/wal/entry-documents.js';
 import type { EntryText } from '../../cli/wal/entry-dump.js';
 import { entryJson, marksText } from '../../cli/wal/entry-rows.js';
 import { LineBatch } from '../../cli/wal/line-batch.js';
@@ -25,6 +30,7 @@ import { type LogDisplay, logPaths, withLog } from '../../cli/wal/log-reading.js
 import { chosenRevisions, REVISION_FLAGS } from '../../cli/wal/revision-range.js';
 import { entryKindsOf, SEARCH_FLAGS, searchOf, unknownKind } from '../../cli/wal/search-flags.js';
 import type { TableOptions } from '../../cli/wal/view/entry-table.js';
+import { printWal } from '../../cli/wal/view/print-entries.js';
 import { lastOf, showsSummary, VIEW_FLAGS } from '../../cli/wal/view-flags.js';
 import { OUTCOME_KINDS, type OutcomeKind } from '../../storage/offline/outcome-kinds.js';
 import type { ScannedRecord } from '../../storage/offline/scan-records.js';
@@ -35,7 +41,10 @@ import {
   SeveralRegistriesError,
 } from '../../tools/decoding/object-selector.js';
 import { nothingSelected } from '../../tools/decoding/selection-matches.js';
-import type { MemberSurvey } from '../../tools/read/wal-view/member-survey.js';
+import { entriesOfPeriod } from '../../tools/read/log-period.js';
+import { selectorOfLog } from '../../tools/read/log-selection.js';
+import { MemberSurvey } from '../../tools/read/wal-view/member-survey.js';
+import { WalView } from '../../tools/read/wal-view/wal-view.js';
 import { type LogQuery, type LogSearchResult, searchLog } from '../../tools/replay/log-search.js';
 import { MatchSpan } from '../../tools/replay/outcomes/may-match.js';
 import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
@@ -119,7 +128,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     const write = (content: string | Uint8Array) => this.write(content);
     try {
       const paths = logPaths(await this.openMembers(keys.rest), 'wal grep');
-      const summary = await this.#summary(input, request.format);
+      const summary = this.#summary(input, request.format);
       const decoding = await decodeOptions(flags);
       const span = new MatchSpan(request.search);
       const onRecord = (record: ScannedRecord): void => {
@@ -135,13 +144,9 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     }
   }
 
-  async #summary(
-    input: ParsedArguments<typeof FLAGS>,
-    format: OutputFormat,
-  ): Promise<Summary | undefined> {
+  #summary(input: ParsedArguments<typeof FLAGS>, format: OutputFormat): Summary | undefined {
     const { terminal } = this;
     if (!showsSummary(input, format, terminal)) return undefined;
-    const { MemberSurvey } = await import('../../tools/read/wal-view/member-survey.js');
     return { terminal, listsFields: input.flags.fields, survey: new MemberSurvey() };
   }
 }
@@ -188,7 +193,7 @@ async function grep(
   const { selection, revisions, outcomeKinds, span } = request;
   const objects = selection && (await selectedObjects(log, selection, decoding));
   const search = { ...request.search, objects };
-  const wholeText = await entryTextOf(request.format, decoding, revisions !== undefined);
+  const wholeText = entryTextOf(request.format, decoding, revisions !== undefined);
   const entryText = request.printsOnlyMatching ? onlyMatching(wholeText, search) : wholeText;
   const range = await rangeInPeriod(log, display, request, decoding);
   const query = { search, range, span, revisions, outcomeKinds };
@@ -227,8 +232,6 @@ async function printSummary(
   const { log, display, query } = searching;
   const { result, choice } = await findEntries(searching);
   if (result.count === 0) return result;
-  const { WalView } = await import('../../tools/read/wal-view/wal-view.js');
-  const { printWal } = await import('../../cli/wal/view/print-entries.js');
   const view = await WalView.of(nodeFs, { log, survey }, decoding);
   const shown = { ...choice, withReplaced: true, isWantedWrite: writeFilter(query.search) };
   await printWal(view, shown, { ...table, write: display.write });
@@ -257,7 +260,6 @@ async function selectedObjects(
   selection: Selection,
   decoding: DecodeOptions,
 ): Promise<ObjectSelector> {
-  const { selectorOfLog } = await import('../../tools/read/log-selection.js');
   const { selector, unknownKinds } = await selectorOfLog(log, selection, decoding);
   if (unknownKinds.length === 0) return selector;
   throw unknownKind(unknownKinds.join(), {
@@ -273,7 +275,6 @@ async function rangeInPeriod(
   decoding: DecodeOptions,
 ): Promise<LogQuery['range']> {
   if (period.since === undefined && period.until === undefined) return range;
-  const { entriesOfPeriod } = await import('../../tools/read/log-period.js');
   const onNotice = (line: string) => display.tell(`${line}\n`);
   return entriesOfPeriod(log.reader, range, { ...period, decoding, onNotice });
 }
@@ -320,17 +321,16 @@ function onlyMatching(text: EntryText, search: EntrySearch): EntryText {
  * Returns the function that formats an entry for `-w`.
  * @param isByRevision whether entries are selected by the revisions that they made
  */
-async function entryTextOf(
+function entryTextOf(
   format: OutputFormat,
   decoding: DecodeOptions,
   isByRevision: boolean,
-): Promise<EntryText> {
-  const documents = await import('../../cli/wal/entry-documents.js');
-  if (format === 'k8s') return documents.kubernetesEntryText(decoding);
-  if (format === 'yaml') return documents.yamlEntryText(decoding);
+): EntryText {
+  if (format === 'k8s') return kubernetesEntryText(decoding);
+  if (format === 'yaml') return yamlEntryText(decoding);
   if (format === 'json') return (entry, content) => entryJson(entry, content).toString();
   return (entry, content) => {
-    const { row, objects } = documents.rowWithObjects(entry, content, decoding);
+    const { row, objects } = rowWithObjects(entry, content, decoding);
     const revision = isByRevision ? entry.outcome?.revision : undefined;
     const marks = revision === undefined ? marksText(entry) : `\trevision ${revision}`;
     return `${row.trimStart()}${marks}${objects}`;

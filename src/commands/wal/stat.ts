@@ -9,10 +9,15 @@ import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { fillLines } from '../../cli/frame/catalog/wrap.js';
 import { shownKey } from '../../cli/output/shown-value.js';
+import { table } from '../../cli/output/table-printer.js';
 import { argumentsOf, MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 import { LOG_FLAGS } from '../../cli/wal/log-flags.js';
 import { logPaths, withLog } from '../../cli/wal/log-reading.js';
-import type { LogStatistics, Writes } from '../../tools/replay/outcomes/log-statistics.js';
+import {
+  type LogStatistics,
+  logStatistics,
+  type Writes,
+} from '../../tools/replay/outcomes/log-statistics.js';
 
 /** The values of `--by`. */
 const GROUPINGS = ['prefix', 'key'] as const;
@@ -55,7 +60,6 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
     const paths = logPaths(await this.openMembers(argumentsOf(input)), 'wal stat');
     const format = this.requireFormat();
     const by = groupingOf(GROUPINGS, flags, given);
-    const { logStatistics } = await import('../../tools/replay/outcomes/log-statistics.js');
     const separator = Buffer.from(flags.separator).toString('latin1');
     const options = { by, depth: Number(flags.depth), separator };
     const write = (content: string | Uint8Array) => this.write(content);
@@ -88,7 +92,6 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
       await this.write(statisticsJson(statistics, by, shown));
       return;
     }
-    const { table } = await import('../../cli/output/table-printer.js');
     const rows = shown.map(([prefix, writes]) =>
       cells(shownKey(Buffer.from(prefix, 'latin1')), writes),
     );

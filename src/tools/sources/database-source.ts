@@ -15,6 +15,7 @@ import {
 import { type Database, findBucket } from '../../storage/offline/database.js';
 import { openKeyspace } from '../../storage/offline/keyspace.js';
 import { DatabaseRowError } from '../../storage/offline/row-error.js';
+import { LeaseClocks } from '../decoding/lease-clocks.js';
 import { pageProgress } from '../files/database/file-hash.js';
 import { type KeyRow, keyRowOf } from '../files/keys/key-row.js';
 import { KeyRowIndex } from '../files/keys/key-row-index.js';
@@ -191,7 +192,6 @@ export class DatabaseSource implements UnsortedSource {
     const { storedTimes, onProgress } = this.#options;
     const stored = await storedTimes?.(request);
     if (stored !== undefined) yield stored;
-    const { LeaseClocks } = await import('../decoding/lease-clocks.js');
     const clocks = new LeaseClocks(request.decoding);
     const renewals = this.#database.rows(
       (key, row) => (key.includes('leases/') ? changeOf(copyOf(row)) : undefined),

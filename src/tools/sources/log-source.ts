@@ -7,11 +7,14 @@ import { etcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { isComplete } from '../../storage/offline/log-outline.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
-import type { MemberLog } from '../replay/outcomes/member-log.js';
+import { MemberLog } from '../replay/outcomes/member-log.js';
+import { writeHistory } from '../replay/state/replayed-file.js';
 import type { LoggedSource, UnsortedSource } from './abilities.js';
 import type { Shortfall } from './completeness.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
-import type { Uncertainty } from './logged-rows.js';
+import { type Uncertainty, writeLoggedRows } from './logged-rows.js';
+import { loggedTimes, recordedTimes } from './logged-times.js';
+import { loggedLeases, loggedOrigins } from './logged-writes.js';
 import {
   ALL_KEYS,
   type ChangesRequest,
@@ -182,7 +185,6 @@ export class LogSource implements LoggedSource, UnsortedSource {
   }
 
   async origins(range: SourceRange): Promise<ReadonlyMap<number, RequestOrigin>> {
-    const { loggedOrigins } = await import('./logged-writes.js');
     const log = await this.#openLogIfReadable();
     if (log === undefined) return new Map();
     const { faults } = log.limits();
@@ -192,7 +194,6 @@ export class LogSource implements LoggedSource, UnsortedSource {
   }
 
   async *times(revisions: SourceRevisions, request: TimesRequest): AsyncGenerator<TimeEvidence> {
-    const { loggedTimes, recordedTimes } = await import('./logged-times.js');
     const { fs, dataDirectory } = this.#options;
     if (dataDirectory !== undefined) yield await recordedTimes(fs, dataDirectory);
     const log = await this.#openLogIfReadable();
@@ -211,7 +212,6 @@ export class LogSource implements LoggedSource, UnsortedSource {
   async leaseSeconds(id: bigint): Promise<number | undefined> {
     const stored = await this.#stored?.leaseSeconds(id);
     if (stored !== undefined || this.#logRange === undefined) return stored;
-    const { loggedLeases } = await import('./logged-writes.js');
     this.#leases ??= this.#openLog().then(loggedLeases);
     return (await this.#leases).get(id);
   }
@@ -303,9 +303,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
 
   #openLog(): Promise<MemberLog> {
     const { fs, log, dataDirectory, onProgress } = this.#options;
-    this.#log ??= import('../replay/outcomes/member-log.js').then(({ MemberLog }) =>
-      MemberLog.open(fs, log, { dataDirectory, onProgress }),
-    );
+    this.#log ??= MemberLog.open(fs, log, { dataDirectory, onProgress });
     return this.#log;
   }
 
@@ -328,7 +326,6 @@ export class LogSource implements LoggedSource, UnsortedSource {
     const end = this.#logRange?.end ?? 0;
     await fs.makeDirectory(directory, { mode: 0o700 });
     const reachesDatabase = this.#stored === undefined || outcomes.revisions.last.high >= end;
-    const { writeLoggedRows } = await import('./logged-rows.js');
     const stored = this.#stored && { source: this.#stored, revision: end };
     let built = await writeLoggedRows({ fs, directory, outcomes, scope, stored });
     const isWhole = outcomes.beginsEmpty && isComplete(outline) && outline.gaps.length === 0;
@@ -336,7 +333,6 @@ export class LogSource implements LoggedSource, UnsortedSource {
     // leaves nothing uncertain. Unlike `writeLoggedRows`, that code has no limit on the number of
     // keys, and it also applies the entries in which a standby has copied its source.
     if (built.uncertainties.length > 0 && isWhole && reachesDatabase) {
-      const { writeHistory } = await import('../replay/state/replayed-file.js');
       const path = join(directory, 'replayed');
       if (await writeHistory({ fs, path }, log.reader, log.facts))
         built = { path, uncertainties: [] };

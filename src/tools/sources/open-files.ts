@@ -7,7 +7,9 @@ import {
   databasePath,
   UndecidedDatabaseError,
 } from '../files/database/database.js';
+import { lagWarning, writeCaughtUp } from '../replay/examination/later-changes.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
+import { LogSource } from './log-source.js';
 import type { KeySource } from './source.js';
 
 export interface FileSourceOptions extends DatabaseSourceOptions {
@@ -54,7 +56,6 @@ export async function openFiles(options: FileSourceOptions): Promise<KeySource> 
   // Only the WAL decides between two databases, and the directory may not have it.
   const database = caughtUp ?? (walDirectory === undefined ? dataDirectory : file);
   const stored = database && (await DatabaseSource.open({ ...options, path: database }));
-  const { LogSource } = await import('./log-source.js');
   const log = walDirectory ?? path;
   const source = new LogSource({ ...options, log, dataDirectory }, stored || undefined);
   try {
@@ -78,7 +79,6 @@ async function caughtUpDatabase(
   isLogNamed: boolean,
 ): Promise<string | undefined> {
   const { fs, temporary, onLag } = options;
-  const { writeCaughtUp } = await import('../replay/examination/later-changes.js');
   const copy = join(temporary, 'caught-up');
   const caughtUp = isWhole
     ? await writeCaughtUp(fs, { dataDirectory, walDirectory: directory }, copy, isLogNamed)
@@ -90,7 +90,6 @@ async function caughtUpDatabase(
 
 async function warnOfLag({ fs, path, walDirectory, onLag }: FileSourceOptions): Promise<void> {
   if (onLag === undefined) return;
-  const { lagWarning } = await import('../replay/examination/later-changes.js');
   const warning = await lagWarning(fs, path, walDirectory);
   if (warning !== undefined) onLag(warning);
 }

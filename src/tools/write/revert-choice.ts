@@ -1,4 +1,5 @@
 import { ToolError } from '../../base/tool-error.js';
+import { lastUninstall } from '../kubernetes/objects/last-uninstall.js';
 import type { TimeOptions } from '../sources/time/time-report.js';
 import { type ChangeSearch, lastChange } from './last-change.js';
 import { runsBetween, type SpanEnds } from './runs-between.js';
@@ -45,7 +46,6 @@ export async function chooseRevert(
     case 'last-change':
       return { selection, ...(await lastChange(request)) };
     case 'last-uninstall': {
-      const { lastUninstall } = await import('../kubernetes/objects/last-uninstall.js');
       const uninstall = selection && (await lastUninstall(source, selection, decoding));
       if (uninstall === undefined) {
         throw new ToolError('failed', 'the history has no uninstall of this release', {

@@ -5,7 +5,6 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { acquireDirectoryLock } from '../../../src/base/platform/locks/directory-lock.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
-import { decodeMember } from '../../../src/member/membership/member.js';
 import { exportDataDirectory } from '../../../src/tools/files/export/export-data-directory.js';
 import { refusingEndpoint } from '../../support/refusing-endpoint.js';
 import { tempDir } from '../../support/temp-dir.js';
@@ -40,7 +39,6 @@ async function directoryWithoutBeginning(): Promise<string> {
     walDirectory: join(directory, 'member/wal'),
     outputDirectory,
     target: '3.5',
-    decodeMember,
     takeDirectory: acquireDirectoryLock,
   });
   return outputDirectory;

@@ -25,7 +25,7 @@ function generatedBackups(random: Random): Listed[] {
 }
 
 async function keptTimes(backups: readonly Listed[], flags: readonly string[]): Promise<number[]> {
-  const retention = await retentionOf(parseArguments(KEEP_FLAGS, flags).flags);
+  const retention = retentionOf(parseArguments(KEEP_FLAGS, flags).flags);
   const verdicts = judgeBackups(listing(backups), retention ?? { rules: [] });
   return backups
     .filter((_, at) => verdicts[at]?.action === 'keep')

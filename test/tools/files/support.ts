@@ -4,7 +4,6 @@ import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { acquireDirectoryLock } from '../../../src/base/platform/locks/directory-lock.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
-import { decodeMember } from '../../../src/member/membership/member.js';
 import { encodeKeyValue, encodeTombstone } from '../../../src/protocol/proto/hot/key-value.js';
 import type { Row } from '../../../src/storage/backend/backend.js';
 import { planImage, writeImage } from '../../../src/storage/bbolt/image.js';
@@ -76,7 +75,6 @@ export function exportTo(
     walDirectory: join(data, 'member/wal'),
     outputDirectory: output,
     target: '3.5',
-    decodeMember,
     takeDirectory: acquireDirectoryLock,
     ...overrides,
   });

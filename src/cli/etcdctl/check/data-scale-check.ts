@@ -5,6 +5,7 @@ import { errorMessage } from '../../../base/errors.js';
 import { nodeRandom } from '../../../base/platform/random/node-random.js';
 import type { Timer } from '../../../base/platform/time/clock.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { readMetrics } from '../../../client/server-metrics.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { ConnectionNotices } from '../../frame/connection/connection-notices.js';
 import type { Session } from '../../frame/connection/session.js';
@@ -146,7 +147,6 @@ async function memoryOf(
   session: Session,
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<number> {
-  const { readMetrics } = await import('../../../client/server-metrics.js');
   const [endpoint = ''] = session.endpoints;
   const source = { endpoint, path: '/metrics', tls: session.tls, environment };
   const metrics = await readMetrics(source, session.flags['command-timeout']).catch((error) => {

@@ -1,11 +1,14 @@
 /** Lets `watch --since` begin at a time, although etcd's watches can only begin at a revision. */
 
 import type { WatchOptions } from '../../../client/watcher.js';
+import { ClusterSource } from '../../../tools/sources/cluster-source.js';
 import type { Moment } from '../../../tools/sources/time/moment.js';
+import { TimeReport } from '../../../tools/sources/time/time-report.js';
 import { decodeOptions } from '../../decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import type { ClientContext } from '../../frame/bases/client-command.js';
 import type { Terminal } from '../../frame/terminal/terminal.js';
+import { noticesOn } from '../../sources/named-source.js';
 
 /**
  * Returns the first revision that may have been made after a time.
@@ -19,9 +22,6 @@ export async function firstRevisionAfter(
   { client, session }: ClientContext,
   { terminal, flags }: { terminal: Terminal; flags: Readonly<Record<string, unknown>> },
 ): Promise<number> {
-  const { ClusterSource } = await import('../../../tools/sources/cluster-source.js');
-  const { TimeReport } = await import('../../../tools/sources/time/time-report.js');
-  const { noticesOn } = await import('../../sources/named-source.js');
   const scope = { key: Buffer.from(key), rangeEnd: Buffer.from(rangeEnd) };
   const name = session.endpoints.join();
   const source = new ClusterSource({

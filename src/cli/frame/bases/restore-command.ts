@@ -1,12 +1,18 @@
 import type { LogLevel } from '../../../base/logger.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shellWord } from '../../../base/shell-word.js';
-import type {
-  DirectoryOptions,
-  RestoredMember,
+import { endsWithBump, hasKubernetesData } from '../../../tools/backup/kubernetes-data.js';
+import {
+  type DirectoryOptions,
+  type RestoredMember,
+  restoreMember,
 } from '../../../tools/backup/restore/data-directories.js';
+import { fitQuota } from '../../../tools/backup/restore/fit-quota.js';
 import type { RecoveredSnapshot } from '../../../tools/backup/restore/recovered-snapshot.js';
+import { alarmWarnings, storedAlarms } from '../../../tools/files/database/stored-alarms.js';
+import { unpackingPrefix } from '../../../tools/files/snapshot-restore/restore-target.js';
 import type { RestoreFormat } from '../../../tools/files/snapshot-restore/snapshot-restore.js';
+import { laterChanges } from '../../../tools/replay/examination/later-changes.js';
 import { badArguments } from '../../exit.js';
 import type { RESTORE_FLAGS, RestoreFlags } from '../../files/member-flags.js';
 import { progressDisplay } from '../../reading.js';
@@ -55,9 +61,6 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
    */
   protected async keptPrefix(flags: RestoreFlags): Promise<string | undefined> {
     if (flags.format !== 'etcd') return undefined;
-    const { unpackingPrefix } = await import(
-      '../../../tools/files/snapshot-restore/restore-target.js'
-    );
     return unpackingPrefix(nodeFs, dataDirectoryOf(flags));
   }
 
@@ -72,7 +75,6 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     flags: RestoreFlags,
     isDisposable: boolean,
   ): Promise<RestoredMember> {
-    const { restoreMember } = await import('../../../tools/backup/restore/data-directories.js');
     const member = { name: flags.name, directory: dataDirectoryOf(flags) };
     const target = {
       ...member,
@@ -124,7 +126,6 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
    * the users and roles may have been different at the restored revision.
    */
   protected async prepareBackup(backup: RecoveredSnapshot): Promise<void> {
-    const { fitQuota } = await import('../../../tools/backup/restore/fit-quota.js');
     const notice = await fitQuota(nodeFs, backup);
     if (notice !== undefined) this.terminal.error(`${notice}\n`);
     if (!backup.hasOtherUsers) return;
@@ -139,9 +140,6 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
    * @param flags what the user should add
    */
   protected async tellMissingBump(path: string, flags: string): Promise<void> {
-    const { endsWithBump, hasKubernetesData } = await import(
-      '../../../tools/backup/kubernetes-data.js'
-    );
     if ((await endsWithBump(nodeFs, path)) || !(await hasKubernetesData(nodeFs, path))) return;
     this.terminal.error(
       `Warning: this is the data of Kubernetes, and its revision was not bumped, so controllers and kubelets may keep stale caches. For a live cluster, restore with ${flags}.\n`,
@@ -150,9 +148,6 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
 
   /** Warns about the alarms in a restored snapshot or data directory, and returns them. */
   protected async tellAlarms(path: string): Promise<readonly string[]> {
-    const { alarmWarnings, storedAlarms } = await import(
-      '../../../tools/files/database/stored-alarms.js'
-    );
     const alarms = await storedAlarms(nodeFs, path);
     this.terminal.error(alarmWarnings(alarms));
     return alarms;
@@ -163,7 +158,6 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
    * log there has changes that the database does not contain yet.
    */
   protected async tellLaterChanges(path: string): Promise<void> {
-    const { laterChanges } = await import('../../../tools/replay/examination/later-changes.js');
     const later = await laterChanges(nodeFs, path);
     if (later === undefined) return;
     const { dataDirectory, appliedIndex, lastIndex } = later;

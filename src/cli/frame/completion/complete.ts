@@ -15,7 +15,7 @@ import { flagsIn, PROGRAMS, type ProgramName } from '../catalog/programs.js';
 import type { Terminal } from '../terminal/terminal.js';
 import type { Candidate, Completions } from './candidate.js';
 import { serverFlags } from './server-flags.js';
-import type { ServerSource } from './server-values.js';
+import { type ServerSource, serverValues } from './server-values.js';
 
 /** The possible values of an argument: either a fixed list, or the kind of thing to complete. */
 type ArgumentValues = readonly string[] | ServerSource | 'files' | 'commands';
@@ -113,7 +113,6 @@ async function serverCompletions(
 ): Promise<Completions> {
   // A program without `--endpoints`, such as etcdutl, talks to no cluster.
   if (!('endpoints' in PROGRAMS[program].globalFlags)) return only([]);
-  const { serverValues } = await import('./server-values.js');
   const onServer = await serverValues(source, current, { program, ...line, environment });
   // Before `--`, omit keys such as `--endpoints=host`, which the program would mistake for flags.
   return only(onServer.filter(({ text }) => cursor.isAfterDash || !text.startsWith('-')));

@@ -21,7 +21,11 @@ import {
   userDirectory,
 } from '../../../base/platform/files/user-files.js';
 import { replaceFile } from '../../../base/platform/files/whole-file.js';
-import type { DirectoryLock } from '../../../base/platform/locks/directory-lock.js';
+import {
+  acquireDirectoryLock,
+  type DirectoryLock,
+  DirectoryLockedError,
+} from '../../../base/platform/locks/directory-lock.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
 import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
@@ -146,9 +150,6 @@ export class ContextsFile {
    * overwrite each other's change.
    */
   async #lock(): Promise<DirectoryLock> {
-    const { acquireDirectoryLock, DirectoryLockedError } = await import(
-      '../../../base/platform/locks/directory-lock.js'
-    );
     for (let attempt = 1; ; attempt++) {
       try {
         await nodeFs.makeDirectory(dirname(this.path), { recursive: true, mode: 0o700 });

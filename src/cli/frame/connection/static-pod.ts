@@ -17,6 +17,7 @@ import {
 } from '../../../tools/pods/node-layout.js';
 import { connectionOf, type PodConnection, settingsOf } from '../../../tools/pods/static-pod.js';
 import { readConfigFile } from '../../decoding/config-file.js';
+import { readEncryptionConfig } from '../../decoding/encryption-file.js';
 import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
 import { EMPTY_HINT } from '../args/empty-values.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -62,7 +63,6 @@ export async function keysOfCluster(
   try {
     const file = stored || (await encryptionFileIn(THIS_NODE, path || KUBEADM_MANIFESTS));
     if (file === undefined) return undefined;
-    const { readEncryptionConfig } = await import('../../decoding/encryption-file.js');
     const keys = await readEncryptionConfig(file);
     return { decrypt: keys.decrypt.bind(keys), firstFailure: undefined };
   } catch (error) {

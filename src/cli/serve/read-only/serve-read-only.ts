@@ -16,6 +16,7 @@ import { temporaryDirectory } from '../../../base/platform/files/temporary-direc
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { ServeEnd, ServeHost } from '../../../server/serve.js';
 import { withSource } from '../../../tools/sources/open/open-source.js';
+import { copyData } from '../../../tools/sources/read-only-copy.js';
 import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
 import { parseArguments } from '../../frame/args/flag-set.js';
 import { ProgressLine } from '../../frame/terminal/progress-line.js';
@@ -141,7 +142,6 @@ export async function serveReadOnly(
     state,
     readsRevisions: true,
   };
-  const { copyData } = await import('../../../tools/sources/read-only-copy.js');
   const { planCluster } = await import('../../../member/bootstrap/new-member.js');
   const { runServe } = await import('../../../server/serve.js');
   const temporary = await temporaryDirectory('etcdkit-read-only-');

@@ -6,6 +6,7 @@ import { noteBufferGarbage } from '../../../base/platform/process/buffer-garbage
 import { parallelTasks } from '../../../base/platform/process/thread-pool.js';
 import { inParallel } from '../chunks.js';
 import type { Compression } from './compression-kind.js';
+import { zstdCompressor } from './zstd-library.js';
 
 /*
  * Compresses snapshots and segments with gzip or zstd, and decompresses gzip. `unpacking/zstd.ts`
@@ -32,8 +33,8 @@ const gzipBlock: Compress = (block) =>
   compress(block, { level: GZIP_LEVEL, chunkSize: block.length + 4096 });
 
 /** @throws ToolError if this installation cannot compress in that way */
-async function compressor(compression: Compression): Promise<Compress> {
-  return compression === 'gzip' ? gzipBlock : (await import('./zstd-library.js')).zstdCompressor();
+function compressor(compression: Compression): Compress {
+  return compression === 'gzip' ? gzipBlock : zstdCompressor();
 }
 
 /**
@@ -45,7 +46,7 @@ export async function* compressed(
   chunks: AsyncIterable<Uint8Array>,
   compression: Compression,
 ): AsyncGenerator<Uint8Array> {
-  const compressBlock = await compressor(compression);
+  const compressBlock = compressor(compression);
   // The buffers of finished blocks are reused. Allocating a new one for each block would make V8
   // run a full garbage collection again and again.
   const unused: Buffer[] = [];

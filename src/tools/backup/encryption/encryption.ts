@@ -10,6 +10,7 @@ import {
   type DecryptionKeys,
   type EncryptionKeys,
 } from './encryption-keys.js';
+import { PassphraseIdentity, PassphraseRecipient } from './passphrase-key.js';
 
 /*
  * Encrypts and decrypts backup files as streams, in the format of `age`
@@ -44,7 +45,6 @@ export async function* encrypted(
   const { Encrypter } = await import('age-encryption');
   const encrypter = new Encrypter();
   if ('passphrase' in keys) {
-    const { PassphraseRecipient } = await import('./passphrase-key.js');
     encrypter.addRecipient(new PassphraseRecipient(keys.passphrase, keys.workFactor));
   } else {
     for (const recipient of keys.recipients) encrypter.addRecipient(await ageRecipient(recipient));
@@ -109,7 +109,6 @@ async function decrypterFor(
   }
   if (passphrase === undefined) throw new BackupKeyError(MISSING_PASSPHRASE);
   const decrypter = new (await import('age-encryption')).Decrypter();
-  const { PassphraseIdentity } = await import('./passphrase-key.js');
   decrypter.addIdentity(new PassphraseIdentity(passphrase));
   if (rawPassphrase !== undefined) decrypter.addIdentity(new PassphraseIdentity(rawPassphrase));
   return decrypter;

@@ -13,6 +13,7 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError, type ToolErrorKind } from '../../../base/tool-error.js';
 import { planCluster } from '../../../member/bootstrap/new-member.js';
 import { parseInitialCluster, parseUrlList } from '../../../protocol/net/urls.js';
+import { verifyMember } from '../../files/members/verify-member.js';
 import {
   BboltError,
   RestoreError,
@@ -153,7 +154,6 @@ export function restoreError(cause: unknown): unknown {
 
 /** Checks that the log and the database of a restored directory are consistent. */
 async function verify(member: MemberTarget, { logger }: DirectoryOptions): Promise<void> {
-  const { verifyMember } = await import('../../files/members/verify-member.js');
   const fields = { 'data-dir': member.directory };
   logger.info('verification of persisted state', fields);
   const { problems } = await verifyMember(nodeFs, member.directory, member.walDirectory ?? '');

@@ -1,6 +1,8 @@
 import { PACKING_HEAD_BYTES, type Packing, packingOf } from '../../../base/packing.js';
 import { peek } from '../chunks.js';
+import { decompressed } from '../compression/compression.js';
 import { tooLarge, UnpackRefusal } from './refusal.js';
+import { unzstd } from './zstd.js';
 
 /*
  * Removes the formats around a file (its *layers*), for snapshots, data directories and server logs
@@ -17,12 +19,8 @@ export type Chunks = AsyncGenerator<Uint8Array>;
 export type Decoders = Partial<Record<Packing, (chunks: Chunks, depth: number) => Chunks>>;
 
 const DECOMPRESSORS: Decoders = {
-  async *gzip(chunks) {
-    yield* (await import('../compression/compression.js')).decompressed(chunks);
-  },
-  async *zstd(chunks) {
-    yield* (await import('./zstd.js')).unzstd(chunks);
-  },
+  gzip: (chunks) => decompressed(chunks),
+  zstd: (chunks) => unzstd(chunks),
 };
 
 interface LayerOptions {

@@ -12,6 +12,7 @@ import type { Manifest } from '../manifest.js';
 import { type BackupStore, StoreError } from '../store.js';
 import { withoutLayers } from './foreign-snapshot.js';
 import { MAX_UNPACKED_BYTES, UnpackRefusal } from './refusal.js';
+import { unzstd } from './zstd.js';
 
 /*
  * Turns a file in a store back into a plain snapshot, for restores and for `backup verify`. To
@@ -149,7 +150,7 @@ async function* unpacked(
     PACKING_HEAD_BYTES,
   );
   const packing = packingOf(start);
-  if (packing === 'zstd') yield* (await import('./zstd.js')).unzstd(all);
+  if (packing === 'zstd') yield* unzstd(all);
   else yield* packing === 'gzip' ? decompressed(all) : all;
 }
 

@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { isError } from '../../../base/errors.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { archivedFiles } from '../../backup/unpacking/archive.js';
 import { UnpackBudget, UnpackRefusal } from '../../backup/unpacking/refusal.js';
+import { isMemberFile } from '../../sources/open/member-archive.js';
 import { memberFormOf } from '../../sources/open/member-form.js';
 
 export type ArgumentKind = 'logs' | 'member' | 'both';
@@ -40,8 +42,6 @@ async function isMeantAsDataDirectory(path: string): Promise<boolean> {
 }
 
 async function archiveKind(path: string, maxUnpackedBytes: number): Promise<ArgumentKind> {
-  const { archivedFiles } = await import('../../backup/unpacking/archive.js');
-  const { isMemberFile } = await import('../../sources/open/member-archive.js');
   const budget = new UnpackBudget(maxUnpackedBytes);
   const seen = { member: false, log: false, other: false };
   try {

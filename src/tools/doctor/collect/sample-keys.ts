@@ -13,6 +13,7 @@ import { mayHideHistory } from '../rules/space.js';
 import type { ClusterAccess } from './examined-server.js';
 import { type FoundRanges, largestRanges } from './largest-ranges.js';
 import type { Omissions } from './omissions.js';
+import { recentWrites } from './recent-writes.js';
 
 /** Verdicts for which the largest key ranges are collected, to explain or to confirm them. */
 const ABOUT_RANGES: ReadonlySet<string> = new Set([
@@ -71,8 +72,6 @@ async function readWrites(
   { servers }: Facts,
   { client, status, access, omissions }: SampledMember,
 ): Promise<Facts['recentWrites']> {
-  // This loads the decoder of Kubernetes objects.
-  const { recentWrites } = await import('./recent-writes.js');
   const { callOptions } = access;
   const metrics = servers.find(
     (each) => each.memberId === status.memberId && each.metrics,

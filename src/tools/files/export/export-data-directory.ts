@@ -20,14 +20,14 @@ import { WalWriter } from '../../../storage/wal/writer.js';
 import { RestoreTarget, type TakeDirectory } from '../snapshot-restore/restore-target.js';
 import { ExportError } from './export-error.js';
 import { exportedImage, verifyImage } from './exported-database.js';
-import { type ExportedMember, type MemberSource, readExportedMember } from './exported-member.js';
+import { type ExportedMember, readExportedMember } from './exported-member.js';
 import { type ExportedVersions, type ExportTarget, exportedVersions } from './exported-versions.js';
 
 export { BackendOpenError } from '../../../storage/backend/backend.js';
 export { BboltError } from '../../../storage/bbolt/bbolt-error.js';
 export { WalError } from '../../../storage/wal/wal-error.js';
 export { RestoreError } from '../snapshot-restore/restore-target.js';
-export { ExportError, type ExportTarget };
+export { ExportError };
 
 /** Number of log entries that are written together. */
 const ENTRIES_PER_SAVE = 1000;
@@ -48,7 +48,6 @@ export interface ExportOptions {
    * version, or 3.5 for a cluster of one member.
    */
   readonly target?: ExportTarget | undefined;
-  readonly decodeMember: MemberSource['decodeMember'];
   /** Locks a directory for this process. Rejects if an etcdkit server is using the directory. */
   readonly takeDirectory: TakeDirectory;
   /** Called periodically with the bytes written or checked, and the total. */

@@ -1,6 +1,6 @@
 import type { Logger } from '../../../base/logger.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
-import { isSoleVoter } from '../../../member/membership/member.js';
+import { decodeMember, isSoleVoter } from '../../../member/membership/member.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { FollowState, FollowState_Phase } from '../../../protocol/proto/gen/etcdkitpb/follow.js';
 import { EntryType } from '../../../protocol/proto/gen/raftpb/raft.js';
@@ -44,8 +44,6 @@ export interface MemberSource {
   readonly snapshot: BackendSnapshot;
   /** The cluster version for the `.snap` file. */
   readonly storeVersion: string | undefined;
-  /** Parses a row of the bucket `members`. */
-  readonly decodeMember: (text: string) => V2Member;
 }
 
 /**
@@ -140,7 +138,7 @@ function requirePortable({ index, type, data }: EntryFields): void {
   );
 }
 
-function membersOf({ snapshot, decodeMember }: MemberSource): V2Member[] {
+function membersOf({ snapshot }: MemberSource): V2Member[] {
   const rows = [...snapshot.range('members', LOWEST_KEY)];
   return rows
     .map(([, value]) => decodeMember(value.toString()))

@@ -1,6 +1,7 @@
 import { basename, dirname, join } from 'node:path';
 import { isErrno } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { ownDatabaseConflict } from '../../../member/database-choice/own-database.js';
 import { NoLogError } from '../../../storage/offline/find-log.js';
 import { snapshotDatabaseName } from '../../../storage/snap/snapshot-file.js';
 import { inspectLog } from '../../wal/verify-log.js';
@@ -36,7 +37,6 @@ export async function outdatedPhrase(fs: Fs, file: string): Promise<string | und
 }
 
 async function conflictWithWal(fs: Fs, snap: string): Promise<string | undefined> {
-  const { ownDatabaseConflict } = await import('../../../member/database-choice/own-database.js');
   try {
     return await ownDatabaseConflict(fs, { snap, wal: join(snap, '..', 'wal') });
   } catch (error) {

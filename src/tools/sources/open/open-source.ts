@@ -4,19 +4,26 @@ import { runStep } from '../../../base/operation.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { isReadOnce } from '../../../base/platform/files/places.js';
-import type { TemporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
+import {
+  type TemporaryDirectory,
+  temporaryDirectory,
+} from '../../../base/platform/files/temporary-directory.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
+import { backupError } from '../../backup/backup-error.js';
 import type { DecryptionKeys } from '../../backup/encryption/encryption-keys.js';
 import type { RecoveryTarget } from '../../backup/recovery-target.js';
 import type { RecoveredSnapshot, UnpackSettings } from '../../backup/restore/recovered-snapshot.js';
-import type { BackupTarget } from '../../backup/stores/backup-location.js';
+import { type BackupTarget, backupTargets } from '../../backup/stores/backup-location.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
+import { SnapshotFile } from '../../files/snapshots/snapshot-save.js';
+import { ClusterSource } from '../cluster-source.js';
 import type { DatabaseSourceOptions } from '../database-source.js';
 import { isEndpoint } from '../endpoint-text.js';
 import type { ExtentGroup, Place } from '../history/extent.js';
 import { ALL_KEYS, type KeySource } from '../source.js';
 import { asDataDirectory, memberFormOf } from './member-form.js';
+import { receiveStream } from './received-stream.js';
 import { needsUnpacking, requireNoBackups } from './source-kind.js';
 
 /*
@@ -27,7 +34,8 @@ import { needsUnpacking, requireNoBackups } from './source-kind.js';
  * - Everything else, such as a compressed snapshot or one state of a store, is first unpacked into
  *   a temporary snapshot.
  *
- * The code for each kind is loaded when it is needed, to keep the start of a command fast.
+ * The code that reads backups, histories and logs is large. It is loaded on demand, because a
+ * command such as `snapshot status` only needs the path of a file.
  */
 
 /** A cluster with a client that the caller closes. */
@@ -162,7 +170,6 @@ export async function unpacking<T>(
   options: SourceOptions,
   work: (settings: UnpackSettings) => Promise<T>,
 ): Promise<T> {
-  const { backupError } = await import('../../backup/backup-error.js');
   try {
     return await work({ ...options, keys: await options.decryptionKeys?.() });
   } catch (error) {
@@ -176,7 +183,6 @@ export async function unpacking<T>(
  */
 export async function backupsAt(location: string): Promise<readonly BackupTarget[] | undefined> {
   if ((await isReadOnce(location)) || !(await needsUnpacking(location))) return undefined;
-  const { backupTargets } = await import('../../backup/stores/backup-location.js');
   const targets = await unpacking({}, () => backupTargets(location));
   return targets[0]?.manifest === undefined || targets[0].isNamed ? undefined : targets;
 }
@@ -251,7 +257,6 @@ class OpenedSource implements Source {
   async #readableLocation(): Promise<SourceRequest['location']> {
     const { location } = this.#request;
     if (typeof location !== 'string' || !(await isReadOnce(location))) return location;
-    const { receiveStream } = await import('./received-stream.js');
     this.#received = await receiveStream(location, await this.temporaryDirectory(), this.#request);
     this.#unpacked = this.#received;
     return this.#received;
@@ -279,9 +284,6 @@ class OpenedSource implements Source {
   async #keptDirectory(): Promise<TemporaryDirectory | undefined> {
     const { keptPrefix } = this.#request;
     if (keptPrefix === undefined) return undefined;
-    const { temporaryDirectory } = await import(
-      '../../../base/platform/files/temporary-directory.js'
-    );
     return temporaryDirectory(basename(keptPrefix), dirname(keptPrefix)).catch((error: unknown) => {
       // If the directory cannot be created, the system's temporary directory is used. The caller
       // will then fail to write to the same parent directory, and its error names the path that the
@@ -392,7 +394,6 @@ class OpenedSource implements Source {
   async #ownKeys(options: KeysOptions): Promise<KeySource> {
     const { name = this.name, scope, checksHash = true } = options;
     if (this.#client !== undefined) {
-      const { ClusterSource } = await import('../cluster-source.js');
       const { callOptions, serializable } = this.#request;
       return this.#keep(
         new ClusterSource({ client: this.#client, name, callOptions, scope, serializable }),
@@ -445,7 +446,6 @@ class OpenedSource implements Source {
     // The stream may take arbitrarily long and has no deadline, so check first that the server
     // answers.
     await maintenance.status(callOptions?.());
-    const { SnapshotFile } = await import('../../files/snapshots/snapshot-save.js');
     const path = join(await this.temporaryDirectory(), 'snapshot.db');
     await runStep(`fetching a snapshot of ${this.name}`, this.#request, async (report) => {
       const file = await SnapshotFile.create(nodeFs, path);
@@ -464,9 +464,6 @@ class OpenedSource implements Source {
   }
 
   async temporaryDirectory(): Promise<string> {
-    const { temporaryDirectory } = await import(
-      '../../../base/platform/files/temporary-directory.js'
-    );
     this.#temporary ??= temporaryDirectory('etcdkit-source-');
     const path = join((await this.#temporary).path, String(this.#directories++));
     await nodeFs.makeDirectory(path, { mode: 0o700 });

@@ -1,3 +1,4 @@
+import { withTimelines } from '../../backup/restore/recovered-snapshot.js';
 import { backupTargets } from '../../backup/stores/backup-location.js';
 import { earlierTimelines } from '../../backup/timelines.js';
 import type { KeySource, SourceRange } from '../source.js';
@@ -27,7 +28,6 @@ export async function* abandonedTimelines(
 ): AsyncGenerator<AbandonedTimeline> {
   const listed = await backupsAt(location);
   if (listed === undefined) return;
-  const { withTimelines } = await import('../../backup/restore/recovered-snapshot.js');
   const [first] = await unpacking(options, (settings) => withTimelines(listed, settings));
   const timelines = first?.inventory?.timelines ?? [];
   const latest = timelines.at(-1);

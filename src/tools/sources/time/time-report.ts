@@ -2,13 +2,13 @@ import type { RecoveryTarget } from '../../backup/recovery-target.js';
 import { isJoined } from '../abilities.js';
 import type { KeySource, TimesRequest } from '../source.js';
 import { type SourceState, stateOf } from '../source-diff.js';
-import type { RevisionChoice, RevisionChooser } from './choose-revision.js';
+import { type RevisionChoice, RevisionChooser } from './choose-revision.js';
 import { type Moment, timeText } from './moment.js';
 
 /*
  * The entry point for operations that take a time, such as `ls --time` or `revert --since`.
  * `choose-revision.ts` finds the revision; this file also tells the user when that revision is an
- * estimate, or when a clock is wrong. The code for times is loaded only if a time was named.
+ * estimate, or when a clock is wrong.
  */
 
 /**
@@ -88,7 +88,6 @@ export class TimeReport {
     options: TimeOptions,
     ...moments: readonly (Moment | undefined)[]
   ): Promise<TimeReport> {
-    const { RevisionChooser } = await import('./choose-revision.js');
     return new TimeReport(await RevisionChooser.of(source, options, ...moments), options);
   }
 
