@@ -43,7 +43,7 @@ function byColumn(columns: readonly string[], texts: readonly string[]): Record<
 
 /** Returns the texts between backquotes. */
 export function codeSpans(text: string): string[] {
-  return [...text.matchAll(/`([^`]+)`/g)].map(([, code = '']) => code);
+  return [...text.matchAll(/`([^`\n]+)`/g)].map(([, code = '']) => code);
 }
 
 /** Returns the Markdown files at the top and below `docs`, by their paths in the repository. */
