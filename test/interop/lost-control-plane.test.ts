@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { expect, it } from 'vitest';
 import { commandsUnder, operatorIn } from '../docs/backup-guide.js';
+import { missingLine, shellBlocks, stepsOf } from '../docs/shell-blocks.js';
 import {
   canRunNodes,
   kubeadmNode,
@@ -15,6 +16,7 @@ import { until } from '../support/until.js';
 
 const [RESTORE = '', START = ''] = commandsUnder('Restore a control plane');
 const [RESTART_KUBELET, WAIT = '', DOCTOR = ''] = START.split('\n');
+const [README_RESTORE] = shellBlocks('README.md', 'After an incident').flatMap(stepsOf);
 const SUPER_ADMIN = 'kubectl --kubeconfig=/etc/kubernetes/super-admin.conf';
 const ADMIN = 'kubectl --kubeconfig=admin.conf';
 
@@ -35,6 +37,10 @@ it.each(['Back up a control plane', 'Restore a control plane'])(
     expect(text.trim().split(/\n|;|&&/).length).toBeLessThanOrEqual(5);
   },
 );
+
+it("the README shows the guide's restore", () => {
+  expect(RESTORE).toContain(README_RESTORE?.commands);
+});
 
 it.skipIf(!canRunNodes).each([1, 3])(
   'the store and its key rebuild a control plane of %i',
@@ -78,6 +84,8 @@ it.skipIf(!canRunNodes).each([1, 3])(
 
     const [restored = first, ...others] = rebuilt;
     const report = await operator.type(restored, RESTORE);
+    if (size === 1)
+      expect(missingLine(README_RESTORE?.shown ?? [], report), report).toBeUndefined();
     const printed = report.match(/(?<=^ +)(etcdkit|systemctl) .*/gm) ?? [];
     expect(printed.slice(others.length)).toEqual([RESTART_KUBELET, WAIT, DOCTOR]);
     for (const [at, node] of others.entries()) await node.run(printed[at] ?? '');

@@ -143,7 +143,7 @@ describe('npm install -g from a git URL', () => {
     }
     // The installation from git has run this script, which builds the program.
     await shell('npm pkg delete scripts.prepare', clone);
-    const lines = readDocument('README.md').match(/^npm .*/gm) ?? [];
+    const lines = readDocument('README.md').match(/^npm (pack|install)\b.*/gm) ?? [];
     await shell(lines.join('\n'), clone, {
       npm_config_prefix: other,
       npm_config_ignore_scripts: 'true',
