@@ -1,11 +1,12 @@
 import { EMPTY_BYTES, keyText } from '../../base/bytes.js';
-import { FROM_KEY, ONE_KEY } from '../../base/key-range.js';
+import { boundsOf } from '../../base/range-bounds.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
 import type {
   DeleteRangeRequest,
   RangeRequest,
   TxnRequest,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { limitOf } from '../../protocol/proto/requests/range-rules.js';
 import { type RpcDefinition, SERVICES } from '../../protocol/proto/services.js';
 import type { KeySpan } from './rule-settings.js';
 
@@ -19,14 +20,12 @@ const ANY_NUMBER = Number.POSITIVE_INFINITY;
 
 /** Returns the keys that `key` and `range_end` of a request select. */
 export function spanOf(key: Buffer, rangeEnd: Buffer = EMPTY_BYTES, mostKeys = 0): RequestSpan {
-  const start = keyText(key);
-  const end = keyText(rangeEnd);
-  if (end === ONE_KEY) return { start, end: `${start}\0`, mostKeys: Math.min(mostKeys, 1) };
-  return { start, end: end === FROM_KEY ? undefined : end, mostKeys };
+  const { start, end } = boundsOf({ key, rangeEnd });
+  return { start, end, mostKeys: rangeEnd.length === 0 ? Math.min(mostKeys, 1) : mostKeys };
 }
 
-function ofRange({ key, rangeEnd, limit, countOnly }: RangeRequest): RequestSpan[] {
-  return [spanOf(key, rangeEnd, countOnly ? 0 : limit > 0 ? limit : ANY_NUMBER)];
+function ofRange(request: RangeRequest): RequestSpan[] {
+  return [spanOf(request.key, request.rangeEnd, request.countOnly ? 0 : limitOf(request))];
 }
 
 function ofDelete({ key, rangeEnd }: DeleteRangeRequest): RequestSpan[] {

@@ -5,7 +5,6 @@ import {
   type EncodedRange,
   encodeNewestRow,
   encodePlainRange,
-  isPlainRange,
 } from '../../member/apply/kv/plain-range.js';
 import { AT_ONCE, executeRangeWithin } from '../../member/apply/kv/range.js';
 import { keysIn, readRangeInSteps } from '../../member/apply/kv/range-steps.js';
@@ -20,6 +19,7 @@ import {
   PLAIN_KEY_START,
   plainKeyEnd,
 } from '../../protocol/proto/hot/range.js';
+import { isPlainRange } from '../../protocol/proto/requests/range-rules.js';
 import type { Callers } from './callers.js';
 import { decodeRequest } from './methods.js';
 import type { LongReads } from './reads/long-reads.js';

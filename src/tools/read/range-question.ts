@@ -1,11 +1,13 @@
 /**
  * The question behind `get` with `--from`, a time or a selection of Kubernetes objects. A running
  * cluster answers the request itself if it can. Otherwise the keys are read from the source, and
- * `read-range.ts` makes the response that a server would give. `read.ts` explains questions.
+ * `answerRange` makes the response that a server would give. `read.ts` explains questions.
  */
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { answerRange } from '../../protocol/proto/requests/range-answer.js';
+import { passesFilters } from '../../protocol/proto/requests/range-rules.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { requireKnownKinds } from '../decoding/selection-matches.js';
@@ -17,7 +19,6 @@ import { type SourceState, stateOf } from '../sources/source-diff.js';
 import type { Moment } from '../sources/time/moment.js';
 import { type TimeOptions, TimeReport } from '../sources/time/time-report.js';
 import type { Question } from './read.js';
-import { answerRange, passesFilters } from './read-range.js';
 
 /** The calls to the source's cluster, if it has one. */
 export interface RangeServer {
@@ -122,6 +123,7 @@ async function* keysOf(
   requireKnownKinds(keys);
   for await (const { keyValue } of selectedObjects(state, keys)) {
     const hasPrefix = keyValue.key.subarray(0, prefix.length).equals(prefix);
-    if (hasPrefix && passesFilters(keyValue, request)) yield keyValue;
+    const { modRevision, createRevision } = keyValue;
+    if (hasPrefix && passesFilters(request, modRevision, createRevision)) yield keyValue;
   }
 }

@@ -8,7 +8,7 @@ import type { OutcomeKind } from '../../storage/offline/outcome-kinds.js';
 import { decodeEntryContent, type EntryContent, type EntryFilter } from '../wal/decode-entry.js';
 import { type EntrySearch, entryKindOf, searchFilter, writeFilter } from '../wal/entry-search.js';
 import type { LogLimits } from '../wal/log-limits.js';
-import { deletionOf, type WrittenKeys } from '../wal/written-keys.js';
+import { deletedKey, type WrittenKeys } from '../wal/written-keys.js';
 import type { LeaseEnds } from './outcomes/lease-ends.js';
 import { type MatchSpan, mayMatch } from './outcomes/may-match.js';
 import type { MemberLog } from './outcomes/member-log.js';
@@ -143,7 +143,7 @@ class LogSearch {
     if (logged.kind !== 'leaseRevoke') return report(false);
     return leases
       .of(entry, logged.request.ID)
-      .then(({ keys }) => report(keys.some(({ key }) => this.#isWantedKey?.(deletionOf(key)))));
+      .then(({ keys }) => report(keys.some(({ key }) => this.#isWantedKey?.(deletedKey(key)))));
   }
 
   /** @param endsLease whether the entry ends a lease that a wanted key has, or may have */

@@ -6,7 +6,7 @@ import type { RangeBounds } from '../../base/range-bounds.js';
 import { isOneKey, isWithin } from '../../base/range-bounds.js';
 import { shellWord } from '../../base/shell-word.js';
 import { loggedRequestOf, operationOf } from '../../member/replay/outcomes/logged-request.js';
-import { forEachWrite, keysOf } from '../../member/replay/outcomes/writes.js';
+import { forEachWrite, keysOf } from '../../protocol/proto/requests/writes.js';
 import { lastSoundIndex, termAt } from '../../storage/offline/log-coverage.js';
 import { LogReader } from '../../storage/offline/log-reader.js';
 import { type EntryLog, mergeLogs } from '../../storage/offline/merged-log.js';

@@ -9,11 +9,11 @@ import {
   operationOf,
 } from '../../member/replay/outcomes/logged-request.js';
 import { type Outcome, UNKNOWN } from '../../member/replay/outcomes/outcome.js';
-import { forEachWrite, keysOf, writeOf } from '../../member/replay/outcomes/writes.js';
 import { LogContents } from '../../member/replay/state/log-contents.js';
 import type { Replay } from '../../member/replay/state/replay.js';
 import type { Compare, RequestOp, TxnRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { EntryFields } from '../../protocol/proto/hot/entry.js';
+import { forEachWrite, keysOf, writeOf } from '../../protocol/proto/requests/writes.js';
 import type { EntryLog } from '../../storage/offline/merged-log.js';
 import type { Losses } from './context/losses.js';
 import { ClaimedRevisions } from './log-evidence/claimed-revisions.js';

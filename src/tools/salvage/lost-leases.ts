@@ -1,7 +1,7 @@
 import { type LoggedRequest, operationOf } from '../../member/replay/outcomes/logged-request.js';
 import type { StoredFacts } from '../../member/replay/outcomes/stored-facts.js';
-import { forEachWrite } from '../../member/replay/outcomes/writes.js';
 import type { Replay } from '../../member/replay/state/replay.js';
+import { forEachWrite } from '../../protocol/proto/requests/writes.js';
 import { readStoredFacts } from '../replay/outcomes/read-facts.js';
 import type { Losses } from './context/losses.js';
 import type { Remains } from './context/remains.js';

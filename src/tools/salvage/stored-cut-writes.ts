@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { type KeyText, keyText } from '../../base/bytes.js';
 import { loggedRequestOf, operationOf } from '../../member/replay/outcomes/logged-request.js';
-import { forEachWrite } from '../../member/replay/outcomes/writes.js';
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { forEachWrite } from '../../protocol/proto/requests/writes.js';
 import { isTombstoneKey } from '../../storage/mvcc/revision-key.js';
 import type { DatabaseView } from '../../storage/offline/database.js';
 import type { EntryLog } from '../../storage/offline/merged-log.js';

@@ -6,9 +6,9 @@ import { boundsOf, isOneKey, overlap, type RangeBounds } from '../../base/range-
 import type { Write } from '../../member/replay/outcomes/executions.js';
 import type { LogOutcomes } from '../../member/replay/outcomes/log-outcomes.js';
 import type { Bounds } from '../../member/replay/outcomes/outcome.js';
-import { keysOf, type Put } from '../../member/replay/outcomes/writes.js';
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { encodeTombstone, valueBytesOf } from '../../protocol/proto/hot/key-value.js';
+import { keysOf, type Put } from '../../protocol/proto/requests/writes.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../storage/backend/lmdb.js';
 import { SortedRows } from '../../storage/backend/sorted-rows.js';
 import { encodeRevisionKey } from '../../storage/mvcc/revision-key.js';

@@ -3,12 +3,8 @@ import { isSystemError } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { readWhole } from '../../base/platform/files/whole-file.js';
 import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../base/time-span.js';
-import {
-  loggedRequestOf,
-  type Operation,
-  operationOf,
-} from '../../member/replay/outcomes/logged-request.js';
-import { forEachWrite, writeOf } from '../../member/replay/outcomes/writes.js';
+import { loggedRequestOf, operationOf } from '../../member/replay/outcomes/logged-request.js';
+import { forEachWrite, type Operation, writeOf } from '../../protocol/proto/requests/writes.js';
 import type { LogEntry, LogReader } from '../../storage/offline/log-reader.js';
 import { RevisionTimes, TIMES_FILE } from '../../storage/revision-times.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';

@@ -7,8 +7,8 @@ import {
   operationOf,
 } from '../../member/replay/outcomes/logged-request.js';
 import type { Outcome } from '../../member/replay/outcomes/outcome.js';
-import { forEachWrite, keysOf } from '../../member/replay/outcomes/writes.js';
 import { decodeInternalRaftRequest } from '../../protocol/proto/hot/internal-request.js';
+import { forEachWrite, keysOf } from '../../protocol/proto/requests/writes.js';
 import type { MemberLog } from '../replay/outcomes/member-log.js';
 import type { RequestOrigin, SourceRange } from './source.js';
 

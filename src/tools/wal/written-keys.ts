@@ -1,8 +1,10 @@
-import { EMPTY_BYTES } from '../../base/bytes.js';
+import { EMPTY_BYTES, keyBytes } from '../../base/bytes.js';
+import { deletionOf, type KeyWrite, putOf } from '../../protocol/proto/requests/writes.js';
 import {
   bytesOf,
   type DecodedMessage,
   messageOf,
+  numberOf,
 } from '../../protocol/proto/text/message-schema.js';
 
 /*
@@ -36,7 +38,8 @@ export function* writtenKeys(request: DecodedMessage): Generator<WrittenKeys> {
   for (const [name, values] of request.values) {
     for (const value of values) {
       if (typeof value !== 'object' || Buffer.isBuffer(value)) continue;
-      if (PUTS.has(name) || DELETES.has(name)) yield writeOf(value, DELETES.has(name));
+      const isDelete = DELETES.has(name);
+      if (isDelete || PUTS.has(name)) yield writtenKeysOf(writeIn(value, isDelete));
       else yield* writtenKeys(value);
     }
   }
@@ -81,15 +84,31 @@ export function oneKey(key: Buffer): Pick<WrittenKeys, 'key' | 'end'> {
   return { key, end: Buffer.concat([key, FIRST_BYTE]) };
 }
 
-export function deletionOf(key: Buffer): WrittenKeys {
+export function deletedKey(key: Buffer): WrittenKeys {
   return { ...oneKey(key), isDelete: true, value: EMPTY_BYTES };
 }
 
-function writeOf(message: DecodedMessage, isDelete: boolean): WrittenKeys {
+export function writtenKeysOf(write: KeyWrite): WrittenKeys {
+  if (write.kind === 'put') {
+    return { isDelete: false, ...oneKey(write.key), value: write.value ?? EMPTY_BYTES };
+  }
+  const { start, end } = write.range;
+  const endBytes = end === undefined ? undefined : keyBytes(end);
+  return { isDelete: true, key: keyBytes(start), end: endBytes, value: EMPTY_BYTES };
+}
+
+/** Converts a put or a deletion from the form in which it is printed. */
+function writeIn(message: DecodedMessage, isDelete: boolean): KeyWrite {
+  const isSet = (name: string): boolean => message.values.get(name)?.[0] === true;
   const key = bytesOf(message, 'key');
-  const rangeEnd = isDelete ? bytesOf(message, 'range_end') : Buffer.alloc(0);
-  const value = isDelete ? Buffer.alloc(0) : bytesOf(message, 'value');
-  const shared = { isDelete, key, value };
-  if (rangeEnd.length === 0) return { ...shared, ...oneKey(key) };
-  return { ...shared, end: rangeEnd.equals(FIRST_BYTE) ? undefined : rangeEnd };
+  const prevKv = isSet('prev_kv');
+  if (isDelete) return deletionOf({ key, prevKv, rangeEnd: bytesOf(message, 'range_end') });
+  return putOf({
+    key,
+    prevKv,
+    value: bytesOf(message, 'value'),
+    lease: numberOf(message, 'lease'),
+    ignoreValue: isSet('ignore_value'),
+    ignoreLease: isSet('ignore_lease'),
+  });
 }

@@ -6,6 +6,7 @@ import {
   Compare_CompareTarget as CompareTarget,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { leaseOf, valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
+import type { WithOnly } from '../../../protocol/proto/requests/with-only.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 
@@ -70,7 +71,7 @@ export function compareAbsent(compare: Compare): boolean {
  */
 export function orderOf(
   reader: MvccReader | undefined,
-  compare: Compare,
+  compare: WithOnly<Compare, 'key' | 'rangeEnd' | 'target' | 'targetUnion' | 'result'>,
   stored: Pick<IndexEntry, 'main' | 'created' | 'version'> & { readonly sub?: number },
 ): number {
   const union = compare.targetUnion;

@@ -1,6 +1,6 @@
 import { keyText } from '../../../base/bytes.js';
 import type { Steps } from '../../../base/steps.js';
-import type { DeleteRangeRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { KnownDeletion } from '../../../protocol/proto/requests/writes.js';
 import type { MvccStore } from '../../../storage/mvcc/store.js';
 import type { WriteTransaction } from '../../../storage/mvcc/write-transaction.js';
 
@@ -16,7 +16,7 @@ export interface DeleteRangeResult {
 /** Applies a deletion. */
 export function* applyDeleteRange(
   store: MvccStore,
-  request: DeleteRangeRequest,
+  request: KnownDeletion,
 ): Steps<DeleteRangeResult> {
   const transaction = store.write();
   const result = yield* executeDeleteRange(transaction, request);
@@ -27,7 +27,7 @@ export function* applyDeleteRange(
 /** Executes a deletion within a write transaction. */
 export function* executeDeleteRange(
   transaction: WriteTransaction,
-  request: DeleteRangeRequest,
+  request: KnownDeletion,
 ): Steps<DeleteRangeResult> {
   const previous: Buffer[] = [];
   if (request.prevKv) transaction.countRead(1);

@@ -1,17 +1,14 @@
 import { keyText } from '../../../base/bytes.js';
-import {
-  type RangeRequest,
-  RangeRequest_SortOrder as SortOrder,
-  RangeRequest_SortTarget as SortTarget,
-} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { RangeRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { encodeRangeResponse, encodeRangeRow } from '../../../protocol/proto/hot/range.js';
 import {
   RangeBuilder,
   REFERENCE_BYTES,
   type SplitMessage,
 } from '../../../protocol/proto/hot/range-builder.js';
+import { limitOf } from '../../../protocol/proto/requests/range-rules.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
-import { hasFilters, type RangeBounds } from './range.js';
+import type { RangeBounds } from './range.js';
 
 /*
  * Most range requests ask for complete rows in key order. For such requests, the rows are copied
@@ -27,19 +24,8 @@ export interface EncodedRange {
   readonly fetched: number;
 }
 
-/** Whether the response contains the complete rows in key order. */
-export function isPlainRange(request: RangeRequest): boolean {
-  return (
-    !request.countOnly &&
-    !request.keysOnly &&
-    request.sortTarget === SortTarget.KEY &&
-    request.sortOrder !== SortOrder.DESCEND &&
-    !hasFilters(request)
-  );
-}
-
 /**
- * Executes a range for which {@link isPlainRange} is true. Returns undefined if the range exceeds
+ * Executes a range for which `isPlainRange` is true. Returns undefined if the range exceeds
  * the bounds.
  * @param encodeHeader returns the response header for the store's revision
  * @throws EtcdError FutureRev, Compacted
@@ -54,7 +40,7 @@ export function encodePlainRange(
   const key = keyText(request.key);
   const rangeEnd = keyText(request.rangeEnd);
   const count = reader.countWithin(key, rangeEnd, atRevision, bounds.keys);
-  const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
+  const limit = limitOf(request);
   if (count === undefined || Math.min(count, limit) > bounds.keys) return undefined;
   const builder = new RangeBuilder();
   const scan = reader.scan(key, rangeEnd, atRevision, builder);

@@ -2,6 +2,7 @@ import { keyText } from '../../../base/bytes.js';
 import { etcdError } from '../../../protocol/proto/errors.js';
 import type { PutRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { leaseOf, valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
+import { needsKey, putOf } from '../../../protocol/proto/requests/writes.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 import type { MvccStore } from '../../../storage/mvcc/store.js';
 import type { WriteTransaction } from '../../../storage/mvcc/write-transaction.js';
@@ -32,7 +33,7 @@ export function applyPut(store: MvccStore, request: PutRequest): PutResult {
  */
 export function checkPut(store: MvccStore, request: PutRequest): void {
   if (request.lease !== 0n && !store.hasLease(request.lease)) throw etcdError('LeaseNotFound');
-  if (request.ignoreValue || request.ignoreLease) {
+  if (needsKey(request)) {
     const { reader } = store;
     if (reader.lookUp(keyText(request.key), reader.revision) === undefined) {
       throw etcdError('KeyNotFound');
@@ -42,17 +43,18 @@ export function checkPut(store: MvccStore, request: PutRequest): void {
 
 /** Writes a put that has passed {@link checkPut}. */
 export function executePut(transaction: WriteTransaction, request: PutRequest): PutResult {
-  const { key, prevKv, ignoreValue, ignoreLease } = request;
+  const { key, prevKv } = request;
   let { value, lease } = request;
   let previous: Buffer | undefined;
-  if (prevKv || ignoreValue || ignoreLease) {
+  if (prevKv || needsKey(request)) {
     previous = fetchNow(transaction, key);
     transaction.countRead(1);
   }
-  if (ignoreValue || ignoreLease) {
+  if (needsKey(request)) {
     if (previous === undefined) throw etcdError('KeyNotFound');
-    value = ignoreValue ? valueBytesOf(previous) : value;
-    lease = ignoreLease ? leaseOf(previous) : lease;
+    const put = putOf(request);
+    value = put.value ?? valueBytesOf(previous);
+    lease = put.lease ?? leaseOf(previous);
   }
   const revision = transaction.put(key, value, lease);
   return { revision, previous: prevKv ? previous : undefined };

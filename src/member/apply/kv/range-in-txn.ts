@@ -1,20 +1,17 @@
 import { keyText } from '../../../base/bytes.js';
 import { type Steps, sortByInSteps } from '../../../base/steps.js';
-import {
-  type RangeRequest,
-  RangeRequest_SortOrder as SortOrder,
-  RangeRequest_SortTarget as SortTarget,
-} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { RangeRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { valueBytesOf, withoutValue } from '../../../protocol/proto/hot/key-value.js';
+import {
+  fetchLimitOf,
+  limitOf,
+  passesFilters,
+  signOf,
+  sortingOf,
+} from '../../../protocol/proto/requests/range-rules.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
-import {
-  AT_ONCE,
-  executeRangeWithin,
-  fetchLimitOf,
-  passesFilters,
-  type RangeResult,
-} from './range.js';
+import { AT_ONCE, byRank, executeRangeWithin, type RangeResult } from './range.js';
 
 /** Number of keys read from the index per step. */
 const STEP_KEYS = 256;
@@ -31,15 +28,18 @@ export function* executeRangeInTxn(reader: MvccReader, request: RangeRequest): S
   if (small !== undefined) return small;
   const { revision } = reader;
   const { entries, count } = yield* select(reader, request);
-  const { limit, sortTarget, keysOnly } = request;
-  const more = limit > 0 && entries.length > limit;
+  const { keysOnly } = request;
+  const limit = limitOf(request);
+  const order = sortingOf(request);
+  const more = entries.length > limit;
   const length = more ? limit : entries.length;
-  if (sortTarget !== SortTarget.VALUE) {
-    const sorted = yield* sort(entries, request);
+  if (order !== 'value') {
+    if (order === 'reverse-key') entries.reverse();
+    const sorted = order === 'rank' ? yield* sortByInSteps(entries, byRank(request)) : entries;
     const keyValues = yield* encode(reader, sorted.slice(0, length), keysOnly);
     return { revision, keyValues, more, count };
   }
-  const sign = request.sortOrder === SortOrder.DESCEND ? -1 : 1;
+  const sign = signOf(request);
   const rows = yield* encode(reader, entries, false);
   const sorted = yield* sortByInSteps(
     rows,
@@ -60,7 +60,7 @@ function* select(
 ): Steps<{ readonly entries: IndexEntry[]; readonly count: number }> {
   const atRevision = reader.resolveRevision(request.revision);
   const rangeEnd = keyText(request.rangeEnd);
-  const needed = request.countOnly ? 0 : fetchLimitOf(request) || Number.POSITIVE_INFINITY;
+  const needed = fetchLimitOf(request);
   const entries: IndexEntry[] = [];
   let count = 0;
   let isCounting = false;
@@ -74,26 +74,13 @@ function* select(
     const chunk = reader.selectChunk(next, rangeEnd, atRevision, 0, STEP_KEYS);
     count += chunk.entries.length;
     for (const entry of chunk.entries) {
-      if (entries.length < needed && passesFilters(entry, request)) entries.push(entry);
+      if (entries.length < needed && passesFilters(request, entry.main, entry.created))
+        entries.push(entry);
     }
     next = chunk.next;
     yield;
   }
   return { entries, count };
-}
-
-function* sort(entries: IndexEntry[], request: RangeRequest): Steps<readonly IndexEntry[]> {
-  const sign = request.sortOrder === SortOrder.DESCEND ? -1 : 1;
-  switch (request.sortTarget) {
-    case SortTarget.VERSION:
-      return yield* sortByInSteps(entries, (a, b) => sign * (a.version - b.version));
-    case SortTarget.CREATE:
-      return yield* sortByInSteps(entries, (a, b) => sign * (a.created - b.created));
-    case SortTarget.MOD:
-      return yield* sortByInSteps(entries, (a, b) => sign * (a.main - b.main));
-    default:
-      return sign < 0 ? entries.reverse() : entries;
-  }
 }
 
 function* encode(

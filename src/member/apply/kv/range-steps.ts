@@ -1,18 +1,23 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
 import { NumberTable } from '../../../base/number-table.js';
 import { sortIndexesInSteps } from '../../../base/sort-steps.js';
-import {
-  type RangeRequest,
-  RangeRequest_SortOrder as SortOrder,
-  RangeRequest_SortTarget as SortTarget,
-} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { RangeRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { appendRangeKeyValue, appendRangeSummary } from '../../../protocol/proto/hot/range.js';
 import { fieldOf } from '../../../protocol/proto/message-table.js';
+import {
+  fetchLimitOf,
+  hasFilters,
+  isPlainRange,
+  limitOf,
+  passesFilters,
+  rankOf,
+  signOf,
+  sortingOf,
+} from '../../../protocol/proto/requests/range-rules.js';
 import { MessagePieces } from '../../../protocol/proto/wire/message-pieces.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
-import { isPlainRange } from './plain-range.js';
-import { encodeEntry, fetchLimitOf, hasFilters, passesFilters } from './range.js';
+import { encodeEntry } from './range.js';
 import { RowTable } from './row-table.js';
 
 const HEADER = fieldOf('etcdserverpb.RangeResponse', 'header').number;
@@ -62,15 +67,15 @@ export async function readRangeInSteps(
   response.endPiece();
   const atRevision = reader.resolveRevision(request.revision);
   const range: RangeSteps = { reader, request, atRevision, response, pace };
-  const { sortTarget, sortOrder } = request;
+  const order = sortingOf(request);
   let found: Found;
   if (request.countOnly) {
     found = { more: false, count: await countAll(range) };
   } else if (isPlainRange(request)) {
     found = await readRows(range);
-  } else if (sortTarget === SortTarget.KEY && sortOrder !== SortOrder.DESCEND) {
+  } else if (order === 'key') {
     found = await readInOrder(range);
-  } else if (sortTarget === SortTarget.VALUE) {
+  } else if (order === 'value') {
     found = await readSortedByValue(range);
   } else {
     found = await readSortedByNumber(range);
@@ -144,7 +149,7 @@ function countAll({ reader, request, atRevision, pace, response }: RangeSteps): 
 /** Adds complete rows to the response in key order. */
 async function readRows(range: RangeSteps): Promise<Found> {
   const { reader, request, atRevision, response, pace } = range;
-  const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
+  const limit = limitOf(request);
   const scan = reader.scan(keyText(request.key), keyText(request.rangeEnd), atRevision, {
     addFields: (fields, count) => response.appendFields(fields, count),
     addKeyValue: (keyValue) => appendRangeKeyValue(response, keyValue),
@@ -164,14 +169,14 @@ async function readRows(range: RangeSteps): Promise<Found> {
 async function readInOrder(range: RangeSteps): Promise<Found> {
   const { reader, request, response, pace } = range;
   const { keysOnly } = request;
-  const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
+  const limit = limitOf(request);
   const isFiltered = hasFilters(request);
   let selected = 0;
   let written = 0;
   for await (const entries of selectInSteps(range, () => response.heldBytes)) {
     selected += entries.length;
     for (const entry of entries) {
-      if (isFiltered && !passesFilters(entry, request)) continue;
+      if (isFiltered && !passesFilters(request, entry.main, entry.created)) continue;
       if (written === limit) return { more: true, count: await countAll(range) };
       appendRangeKeyValue(response, encodeEntry(reader, entry, keysOnly));
       written++;
@@ -186,33 +191,23 @@ async function readInOrder(range: RangeSteps): Promise<Found> {
 /** Columns of the table in which the selected keys are sorted. */
 const MAIN = 0;
 const SUB = 1;
-const CREATED = 2;
-const VERSION = 3;
-
-const SORT_COLUMNS: ReadonlyMap<SortTarget, number> = new Map([
-  [SortTarget.VERSION, VERSION],
-  [SortTarget.CREATE, CREATED],
-  [SortTarget.MOD, MAIN],
-]);
+const RANK = 2;
 
 async function readSortedByNumber(range: RangeSteps): Promise<Found> {
   const { reader, request, response, pace } = range;
-  const { keysOnly, sortOrder, sortTarget } = request;
-  const table = new NumberTable(4);
+  const { keysOnly } = request;
+  const table = new NumberTable(3);
   const heldBytes = (): number => table.heldBytes + response.heldBytes;
   const found = await selectToSort(range, heldBytes, (entry) => {
-    table.push(entry.main, entry.sub, entry.created, entry.version);
+    table.push(entry.main, entry.sub, rankOf(request, entry.main, entry.created, entry.version));
     return undefined;
   });
-  const column = SORT_COLUMNS.get(sortTarget);
-  const sign = sortOrder === SortOrder.DESCEND ? -1 : 1;
-  // If the sort target has no column, the keys are sorted by name in descending order.
   const order =
-    column === undefined
+    sortingOf(request) === 'reverse-key'
       ? undefined
       : await sortIndexesInSteps(
           table.length,
-          (a, b) => sign * (table.get(a, column) - table.get(b, column)),
+          (a, b) => table.get(a, RANK) - table.get(b, RANK),
           STEP_COMPARES,
           () => pace.pause(heldBytes()),
         );
@@ -228,14 +223,14 @@ async function readSortedByNumber(range: RangeSteps): Promise<Found> {
 
 async function readSortedByValue(range: RangeSteps): Promise<Found> {
   const { reader, request, response, pace } = range;
-  const { keysOnly, sortOrder } = request;
+  const { keysOnly } = request;
   const rows = new RowTable();
   const heldBytes = (): number => rows.heldBytes + response.heldBytes;
   const found = await selectToSort(range, heldBytes, (entry) => {
     rows.push(reader.fetch(entry));
     return pace.pause(heldBytes());
   });
-  const sign = sortOrder === SortOrder.DESCEND ? -1 : 1;
+  const sign = signOf(request);
   const stepCompares = Math.floor(STEP_COMPARED_BYTES / (rows.averageBytes + 1024));
   const order = await sortIndexesInSteps(
     rows.length,
@@ -262,22 +257,22 @@ async function selectToSort(
   add: (entry: IndexEntry) => Promise<void> | undefined,
 ): Promise<Found & { readonly length: number }> {
   const { request } = range;
-  const { limit } = request;
-  const fetchLimit = fetchLimitOf(request) || Number.POSITIVE_INFINITY;
+  const limit = limitOf(request);
+  const fetchLimit = fetchLimitOf(request);
   const isFiltered = hasFilters(request);
   let selected = 0;
   let added = 0;
   select: for await (const entries of selectInSteps(range, heldBytes)) {
     for (const entry of entries) {
       selected++;
-      if (isFiltered && !passesFilters(entry, request)) continue;
+      if (isFiltered && !passesFilters(request, entry.main, entry.created)) continue;
       const waiting = add(entry);
       if (waiting !== undefined) await waiting;
       added++;
       if (selected === fetchLimit) break select;
     }
   }
-  const more = limit > 0 && added > limit;
+  const more = added > limit;
   const count = selected === fetchLimit ? await countAll(range) : selected;
   return { more, count, length: more ? limit : added };
 }

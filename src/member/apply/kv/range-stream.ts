@@ -1,9 +1,7 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
-import {
-  type RangeRequest,
-  RangeRequest_SortTarget as SortTarget,
-} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { RangeRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { withoutValue } from '../../../protocol/proto/hot/key-value.js';
+import { limitOf, sortingOf } from '../../../protocol/proto/requests/range-rules.js';
 import { bytesFieldsSize } from '../../../protocol/proto/wire/fields.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { RangeEnd } from '../../../storage/mvcc/key-range.js';
@@ -98,7 +96,7 @@ export class RangeStream {
     this.#rangeEnd = keyText(request.rangeEnd);
     this.#maxRequestBytes = maxRequestBytes;
     this.#nextKey = keyText(request.key);
-    this.#limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
+    this.#limit = limitOf(request);
   }
 
   /**
@@ -138,7 +136,7 @@ export class RangeStream {
       limit + 1,
       MAX_VISITED_KEYS,
     );
-    const { keysOnly, sortTarget } = this.#request;
+    const { keysOnly } = this.#request;
     const candidates = entries.slice(0, limit);
     const rows = this.#fetchSome(reader, candidates);
     const { length } = rows;
@@ -147,7 +145,7 @@ export class RangeStream {
     this.#sent += length;
     this.#resize(bytesFieldsSize(rows));
     const keyValues =
-      sortTarget !== SortTarget.KEY
+      sortingOf(this.#request) !== 'key'
         ? arrange(reader, candidates.slice(0, length), this.#request, length)
         : keysOnly
           ? rows.map(withoutValue)

@@ -1,10 +1,15 @@
 import { keyText } from '../../../base/bytes.js';
-import {
-  type RangeRequest,
-  RangeRequest_SortOrder as SortOrder,
-  RangeRequest_SortTarget as SortTarget,
-} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { RangeRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { valueBytesOf, withoutValue } from '../../../protocol/proto/hot/key-value.js';
+import {
+  fetchLimitOf,
+  hasFilters,
+  limitOf,
+  passesFilters,
+  rankOf,
+  signOf,
+  sortingOf,
+} from '../../../protocol/proto/requests/range-rules.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 
@@ -63,63 +68,23 @@ export function executeRangeWithin(
     return count === undefined ? undefined : { revision, keyValues: [], more: false, count };
   }
   const fetchLimit = fetchLimitOf(request);
-  const selection = reader.selectChunk(key, rangeEnd, atRevision, fetchLimit, bounds.keys);
+  const chunkLimit = Number.isFinite(fetchLimit) ? fetchLimit : 0;
+  const selection = reader.selectChunk(key, rangeEnd, atRevision, chunkLimit, bounds.keys);
   if (selection.next !== undefined) return undefined;
   const selected = selection.entries;
-  const isWhole = fetchLimit === 0 || selected.length < fetchLimit;
+  const isWhole = selected.length < fetchLimit;
   const count = isWhole
     ? selected.length
     : reader.countWithin(key, rangeEnd, atRevision, bounds.keys);
   if (count === undefined) return undefined;
   const filtered = hasFilters(request)
-    ? selected.filter((entry) => passesFilters(entry, request))
+    ? selected.filter((entry) => passesFilters(request, entry.main, entry.created))
     : selected;
-  const { limit } = request;
-  const more = limit > 0 && filtered.length > limit;
+  const limit = limitOf(request);
+  const more = filtered.length > limit;
   const length = more ? limit : filtered.length;
   const keyValues = arrangeWithin(reader, filtered, request, length, bounds.bytes);
   return keyValues && { revision, keyValues, more, count };
-}
-
-/**
- * Returns how many keys to read in key order before sorting, or 0 to read all keys. With sort order
- * NONE the limit applies before the sort. So a request with limit 1, sort target CREATE and order
- * NONE reads only the first two keys by name; the second key determines `more`.
- */
-export function fetchLimitOf(request: RangeRequest): number {
-  const { limit } = request;
-  return limit > 0 && hasDefaultOrder(request) && !hasFilters(request) ? limit + 1 : 0;
-}
-
-/** Whether the request has no sort order or the default order, ascending by key. */
-export function hasDefaultOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
-  return (
-    sortOrder === SortOrder.NONE ||
-    (sortOrder === SortOrder.ASCEND && sortTarget === SortTarget.KEY)
-  );
-}
-
-export function hasFilters(request: RangeRequest): boolean {
-  return (
-    request.minModRevision !== 0 ||
-    request.maxModRevision !== 0 ||
-    request.minCreateRevision !== 0 ||
-    request.maxCreateRevision !== 0
-  );
-}
-
-/** Whether the revisions of a key pass the request's revision filters. */
-export function passesFilters(
-  { main, created }: Pick<IndexEntry, 'main' | 'created'>,
-  request: RangeRequest,
-): boolean {
-  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
-  return (
-    (maxModRevision === 0 || main <= maxModRevision) &&
-    (minModRevision === 0 || main >= minModRevision) &&
-    (maxCreateRevision === 0 || created <= maxCreateRevision) &&
-    (minCreateRevision === 0 || created >= minCreateRevision)
-  );
 }
 
 /**
@@ -143,15 +108,17 @@ function arrangeWithin(
   length: number,
   maxBytes: number,
 ): Buffer[] | undefined {
-  const { keysOnly, sortOrder, sortTarget } = request;
-  if (sortTarget === SortTarget.VALUE) {
+  const { keysOnly } = request;
+  const order = sortingOf(request);
+  if (order === 'value') {
     const rows = encodeEntries(reader, entries, entries.length, false, maxBytes);
     if (rows === undefined) return undefined;
-    const sorted = sortByValue(rows, sortOrder === SortOrder.DESCEND).slice(0, length);
+    const sorted = sortByValue(rows, signOf(request)).slice(0, length);
     return keysOnly ? sorted.map(withoutValue) : sorted;
   }
-  const sorted = sortByNumber(entries, sortOrder, sortTarget);
-  return encodeEntries(reader, sorted, length, keysOnly, maxBytes);
+  if (order === 'rank') entries.sort(byRank(request));
+  if (order === 'reverse-key') entries.reverse();
+  return encodeEntries(reader, entries, length, keysOnly, maxBytes);
 }
 
 function encodeEntries(
@@ -172,27 +139,13 @@ function encodeEntries(
   return keyValues;
 }
 
-/** Sorts keys by a numeric sort target. Keys with equal numbers stay in key order. */
-function sortByNumber(
-  entries: IndexEntry[],
-  order: SortOrder,
-  target: SortTarget,
-): readonly IndexEntry[] {
-  const sign = order === SortOrder.DESCEND ? -1 : 1;
-  switch (target) {
-    case SortTarget.VERSION:
-      return entries.sort((a, b) => sign * (a.version - b.version));
-    case SortTarget.CREATE:
-      return entries.sort((a, b) => sign * (a.created - b.created));
-    case SortTarget.MOD:
-      return entries.sort((a, b) => sign * (a.main - b.main));
-    default:
-      return sign < 0 ? entries.reverse() : entries;
-  }
+/** Compares keys by {@link rankOf}. */
+export function byRank(request: RangeRequest): (a: IndexEntry, b: IndexEntry) => number {
+  return (a, b) =>
+    rankOf(request, a.main, a.created, a.version) - rankOf(request, b.main, b.created, b.version);
 }
 
-function sortByValue(rows: readonly Buffer[], isDescending: boolean): Buffer[] {
-  const sign = isDescending ? -1 : 1;
+function sortByValue(rows: readonly Buffer[], sign: number): Buffer[] {
   return rows
     .map((keyValue) => ({ keyValue, value: valueBytesOf(keyValue) }))
     .sort((a, b) => sign * Buffer.compare(a.value, b.value))

@@ -7,6 +7,7 @@ import type {
   RequestOp,
   TxnRequest,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { needsKey } from '../../../protocol/proto/requests/writes.js';
 import { FROM_KEY } from '../../../storage/mvcc/key-range.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 import type { MvccStore } from '../../../storage/mvcc/store.js';
@@ -264,13 +265,13 @@ class BranchCheck {
 
   #checkPut(request: PutRequest): void {
     checkPut(this.#store, request);
-    if (request.prevKv || request.ignoreValue || request.ignoreLease) this.fetched++;
+    if (request.prevKv || needsKey(request)) this.fetched++;
     // Refuse a put that keeps the value or lease of a key if an earlier operation deletes that key.
     // Only open-ended deletions matter here, because the check for duplicate keys has already
     // refused the other cases.
     if (
       this.#deletedFrom !== undefined &&
-      (request.ignoreValue || request.ignoreLease) &&
+      needsKey(request) &&
       keyText(request.key) >= this.#deletedFrom
     ) {
       throw etcdError('KeyNotFound');

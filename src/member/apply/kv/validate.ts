@@ -8,8 +8,8 @@ import {
   RangeRequest_SortTarget as SortTarget,
   type TxnRequest,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { hasDefaultOrder, hasFilters } from '../../../protocol/proto/requests/range-rules.js';
 import { checkDuplicateKeys } from './duplicate-keys.js';
-import { hasDefaultOrder, hasFilters } from './range.js';
 
 /** Default of `--max-txn-ops`. */
 const DEFAULT_MAX_TXN_OPS = 128;

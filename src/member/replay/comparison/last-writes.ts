@@ -4,12 +4,12 @@ import type { RangeBounds } from '../../../base/range-bounds.js';
 import { isOneKey, isWithin } from '../../../base/range-bounds.js';
 import type { TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { type Operation, writeOf } from '../../../protocol/proto/requests/writes.js';
 import { SortedRows } from '../../../storage/backend/sorted-rows.js';
 import { demandedRevision, MAX_KEYS } from '../outcomes/known-keys.js';
-import { type LoggedRequest, type Operation, operationOf } from '../outcomes/logged-request.js';
+import { type LoggedRequest, operationOf } from '../outcomes/logged-request.js';
 import type { Bounds, Maybe, Outcome } from '../outcomes/outcome.js';
 import { Fingerprints } from '../outcomes/revision-traces.js';
-import { writeOf } from '../outcomes/writes.js';
 
 /** Only the latest writes of each key are kept, and only the latest deletions of ranges. */
 const MAX_WRITES = 16;

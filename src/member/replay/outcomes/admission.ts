@@ -6,6 +6,7 @@ import {
   type RequestOp,
   type TxnRequest,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { forEachWrite } from '../../../protocol/proto/requests/writes.js';
 import { MemoryBackend } from '../../../storage/backend/memory.js';
 import { AlarmStore } from '../../alarm/alarm-store.js';
 import { authHandlers } from '../../apply/auth-handlers.js';
@@ -20,7 +21,6 @@ import type { KnownKeys } from './known-keys.js';
 import { authChangeOf, changesAlarms, type LogSurvey } from './log-survey.js';
 import { type AppliedRequest, operationOf } from './logged-request.js';
 import { ADMISSION_BUCKETS, type StoredFacts } from './stored-facts.js';
-import { forEachWrite } from './writes.js';
 
 /*
  * etcd writes a request to its log before it checks permissions and alarms, so a log also has

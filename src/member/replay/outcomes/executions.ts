@@ -2,10 +2,10 @@ import { keyText } from '../../../base/bytes.js';
 import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import { type EtcdErrorName, etcdError } from '../../../protocol/proto/errors.js';
 import type { RequestOp, TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { Operation } from '../../../protocol/proto/requests/writes.js';
+import { type Put, writeOf } from '../../../protocol/proto/requests/writes.js';
 import type { KnownKeys } from './known-keys.js';
-import type { Operation } from './logged-request.js';
 import type { Bounds, Maybe } from './outcome.js';
-import { type Put, writeOf } from './writes.js';
 
 /*
  * A log has requests, but not their results. If the state before a request is only partly known,

@@ -6,10 +6,10 @@ import {
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { Put } from '../../../protocol/proto/requests/writes.js';
 import { SortedRows } from '../../../storage/backend/sorted-rows.js';
 import { compareAbsent, isSatisfied, orderOf } from '../../apply/kv/compare.js';
 import type { Bounds, Maybe } from './outcome.js';
-import type { Put } from './writes.js';
 
 /** Maximum number of keys, and of leases, in memory. When there are more, all are forgotten. */
 export const MAX_KEYS = 250_000;

@@ -4,16 +4,14 @@ import {
   AlarmRequest_AlarmAction as AlarmAction,
   Compare_CompareTarget as CompareTarget,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { MAX_KEYS } from './known-keys.js';
 import {
-  type AppliedRequest,
   forEachOperation,
-  type LoggedRequest,
   type Operation,
-  operationOf,
-} from './logged-request.js';
+  writeOf,
+} from '../../../protocol/proto/requests/writes.js';
+import { MAX_KEYS } from './known-keys.js';
+import { type AppliedRequest, type LoggedRequest, operationOf } from './logged-request.js';
 import type { StoredFacts } from './stored-facts.js';
-import { writeOf } from './writes.js';
 
 /**
  * At most this many changes of users and roles are recorded. Each further one is treated like a gap

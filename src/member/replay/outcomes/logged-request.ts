@@ -1,7 +1,7 @@
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
-import type { RequestOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { ConfChange, EntryType } from '../../../protocol/proto/gen/raftpb/raft.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import type { Operation } from '../../../protocol/proto/requests/writes.js';
 import {
   type AppliedKind,
   decodeApplied,
@@ -55,24 +55,10 @@ export function loggedRequestOf({ type, data }: EntryFields): LoggedRequest {
   }
 }
 
-export type Operation = NonNullable<RequestOp['request']>;
-
 /** Returns a put, a deletion or a transaction as an operation; undefined for other requests. */
 export function operationOf(logged: LoggedRequest): Operation | undefined {
   if (logged.kind === 'put') return { $case: 'requestPut', value: logged.request };
   if (logged.kind === 'txn') return { $case: 'requestTxn', value: logged.request };
   if (logged.kind === 'deleteRange') return { $case: 'requestDeleteRange', value: logged.request };
   return undefined;
-}
-
-/** Calls `visit` with an operation and with all operations in its branches. */
-export function forEachOperation(
-  operation: Operation | undefined,
-  visit: (operation: Operation) => void,
-): void {
-  if (operation === undefined) return;
-  visit(operation);
-  if (operation.$case !== 'requestTxn') return;
-  for (const { request } of operation.value.success) forEachOperation(request, visit);
-  for (const { request } of operation.value.failure) forEachOperation(request, visit);
 }

@@ -3,6 +3,7 @@ import { crc32c } from '../../../base/crc32c.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import { valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
+import { forEachWrite } from '../../../protocol/proto/requests/writes.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { type Database, openDatabaseFile } from '../../../storage/offline/database.js';
 import { openKeyspace } from '../../../storage/offline/keyspace.js';
@@ -10,7 +11,6 @@ import type { Write } from './executions.js';
 import { demandedRevision, MAX_KEYS } from './known-keys.js';
 import { type LoggedRequest, operationOf } from './logged-request.js';
 import { isUnusable, type StoredFacts } from './stored-facts.js';
-import { forEachWrite } from './writes.js';
 
 /** Maximum number of puts that are kept. Later requests count as able to make any revision. */
 const MAX_PUTS = 8_000_000;

@@ -4,11 +4,11 @@ import {
   Compare_CompareTarget as CompareTarget,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import { forEachOperation, putOf } from '../../../protocol/proto/requests/writes.js';
 import { EntryType } from '../../../raft/types.js';
 import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { MAX_KEYS } from '../outcomes/known-keys.js';
-import { forEachOperation, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
-import { putOf } from '../outcomes/writes.js';
+import { loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
 
 /** A client may put any number into a condition. One this high is made up, and is ignored. */
 const MAX_REVISION = 2 ** 50;

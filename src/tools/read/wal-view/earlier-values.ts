@@ -5,8 +5,8 @@ import type { LoggedRequest } from '../../../member/replay/outcomes/logged-reque
 import type { Outcome } from '../../../member/replay/outcomes/outcome.js';
 import { isOpaque } from '../../../member/replay/outcomes/outcome-pass.js';
 import { isUnusable } from '../../../member/replay/outcomes/stored-facts.js';
-import { type KeyWrite, keysOf } from '../../../member/replay/outcomes/writes.js';
 import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { type KeyWrite, keysOf } from '../../../protocol/proto/requests/writes.js';
 import { encodeRevisionKey } from '../../../storage/mvcc/revision-key.js';
 import { type Database, findBucket } from '../../../storage/offline/database.js';
 import { openDatabase } from '../../files/database/database.js';

@@ -3,13 +3,13 @@ import { boundsOf } from '../../../base/range-bounds.js';
 import { demandedRevision } from '../../../member/replay/outcomes/known-keys.js';
 import { type LoggedRequest, operationOf } from '../../../member/replay/outcomes/logged-request.js';
 import type { Outcome } from '../../../member/replay/outcomes/outcome.js';
+import type { Compare, RequestOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import {
   forEachWrite,
   type KeyWrite,
   keysOf,
   writeOf,
-} from '../../../member/replay/outcomes/writes.js';
-import type { Compare, RequestOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+} from '../../../protocol/proto/requests/writes.js';
 import type { LeaseEnd } from '../../replay/outcomes/lease-ends.js';
 
 export interface RequestedWrite {

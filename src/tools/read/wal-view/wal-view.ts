@@ -1,4 +1,3 @@
-import { EMPTY_BYTES, keyBytes } from '../../../base/bytes.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { LogOutcomes } from '../../../member/replay/outcomes/log-outcomes.js';
 import {
@@ -6,7 +5,6 @@ import {
   loggedRequestOf,
 } from '../../../member/replay/outcomes/logged-request.js';
 import { type Outcome, UNKNOWN } from '../../../member/replay/outcomes/outcome.js';
-import { type KeyWrite, keysOf } from '../../../member/replay/outcomes/writes.js';
 import { findLog, type LogFiles } from '../../../storage/offline/find-log.js';
 import type { EntryRange, LogEntry } from '../../../storage/offline/log-reader.js';
 import type { EntryLog } from '../../../storage/offline/merged-log.js';
@@ -14,7 +12,7 @@ import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { type LeaseEnd, LeaseEnds } from '../../replay/outcomes/lease-ends.js';
 import { MemberLog, type MemberLogOptions } from '../../replay/outcomes/member-log.js';
 import type { TimeBounds, Timeline } from '../../sources/time/timeline.js';
-import type { WrittenKeys } from '../../wal/written-keys.js';
+import { type WrittenKeys, writtenKeysOf } from '../../wal/written-keys.js';
 import { timelineOfEntries } from '../log-period.js';
 import { type DescribedWrite, describeWrite } from './describe-write.js';
 import { EarlierValues } from './earlier-values.js';
@@ -228,14 +226,4 @@ export class WalView {
 function firstNeeded({ reader, facts }: MemberLog, last: number): number {
   const { lastIndex } = reader.outline;
   return Math.min(lastIndex - last + 1, facts?.appliedIndex || lastIndex);
-}
-
-function writtenKeysOf(write: KeyWrite): WrittenKeys {
-  const { start, end } = keysOf(write);
-  return {
-    isDelete: write.kind === 'delete',
-    key: keyBytes(start),
-    end: end === undefined ? undefined : keyBytes(end),
-    value: (write.kind === 'put' && write.value) || EMPTY_BYTES,
-  };
 }

@@ -10,8 +10,8 @@ import {
   operationOf,
 } from '../../../member/replay/outcomes/logged-request.js';
 import { isUnusable } from '../../../member/replay/outcomes/stored-facts.js';
-import { forEachWrite, keysOf } from '../../../member/replay/outcomes/writes.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import { forEachWrite, keysOf } from '../../../protocol/proto/requests/writes.js';
 import { findLog } from '../../../storage/offline/find-log.js';
 import { endOf, lastSoundIndex } from '../../../storage/offline/log-coverage.js';
 import { snapDirectoryOf } from '../../../storage/offline/log-directory.js';

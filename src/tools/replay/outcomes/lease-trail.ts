@@ -8,7 +8,7 @@ import {
   type KeyWrite,
   keysOf,
   writeOf,
-} from '../../../member/replay/outcomes/writes.js';
+} from '../../../protocol/proto/requests/writes.js';
 import { SortedRows } from '../../../storage/backend/sorted-rows.js';
 
 /** Tracks which keys the requests of a log have attached to each lease. */

@@ -8,7 +8,7 @@ import { LargestKeys } from '../../files/keys/largest-keys.js';
 import { decodeEntryContent } from '../../wal/decode-entry.js';
 import { entryKindOf } from '../../wal/entry-search.js';
 import { v2WriteOf } from '../../wal/v2-requests.js';
-import { deletionOf, type WrittenKeys, withBranch, writtenKeys } from '../../wal/written-keys.js';
+import { deletedKey, type WrittenKeys, withBranch, writtenKeys } from '../../wal/written-keys.js';
 import type { MemberLog } from './member-log.js';
 
 /*
@@ -148,7 +148,7 @@ async function visitWrites(
     if (logged.kind !== 'leaseRevoke') return leases?.take(entry, logged);
     return leases?.of(entry, logged.request.ID).then(({ keys, isComplete }) => {
       if (!isComplete) unknownLeases += 1;
-      for (const { key } of keys) take(entry, deletionOf(key));
+      for (const { key } of keys) take(entry, deletedKey(key));
       leases.take(entry, logged);
     });
   };

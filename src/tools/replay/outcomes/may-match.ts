@@ -1,9 +1,9 @@
 import { compareBytes } from '../../../base/bytes.js';
 import { loggedRequestOf, operationOf } from '../../../member/replay/outcomes/logged-request.js';
-import { forEachWrite } from '../../../member/replay/outcomes/writes.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import type { RecordFields } from '../../../protocol/proto/hot/record.js';
+import { forEachWrite } from '../../../protocol/proto/requests/writes.js';
 import { decodeLogEntry, RecordType } from '../../../storage/wal/record-types.js';
 import type { EntrySearch } from '../../wal/entry-search.js';
 

@@ -1,7 +1,7 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
 import { demandedRevision } from '../../../member/replay/outcomes/known-keys.js';
 import { type LoggedRequest, operationOf } from '../../../member/replay/outcomes/logged-request.js';
-import { forEachWrite, keysOf } from '../../../member/replay/outcomes/writes.js';
+import { forEachWrite, keysOf } from '../../../protocol/proto/requests/writes.js';
 import type { MvccStore } from '../../../storage/mvcc/store.js';
 
 /**

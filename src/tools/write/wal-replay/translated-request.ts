@@ -1,6 +1,5 @@
-import { EMPTY_BYTES, type KeyText, keyText } from '../../../base/bytes.js';
+import { type KeyText, keyText } from '../../../base/bytes.js';
 import { boundsOf, type RangeBounds } from '../../../base/range-bounds.js';
-import { keysOf, putOf } from '../../../member/replay/outcomes/writes.js';
 import {
   Compare,
   Compare_CompareResult as CompareResult,
@@ -10,6 +9,12 @@ import {
   type RequestOp,
   type TxnRequest,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import {
+  forEachOperation,
+  keysOf,
+  putOf,
+  writeOf,
+} from '../../../protocol/proto/requests/writes.js';
 
 /** A write request from a log. */
 export type LoggedRequest =
@@ -201,15 +206,15 @@ export function touchedKeys({ kind, request }: LoggedRequest): RangeBounds[] {
   return kind === 'deleteRange' ? [boundsOf(request)] : transactionKeys(request);
 }
 
-function transactionKeys({ compare, success, failure }: TxnRequest): RangeBounds[] {
-  const operations = [...success, ...failure].flatMap(({ request }) => {
-    if (request === undefined) return [];
-    if (request.$case === 'requestTxn') return transactionKeys(request.value);
-    const { key } = request.value;
-    const rangeEnd = 'rangeEnd' in request.value ? request.value.rangeEnd : EMPTY_BYTES;
-    return [boundsOf({ key, rangeEnd })];
+function transactionKeys(value: TxnRequest): RangeBounds[] {
+  const keys: RangeBounds[] = [];
+  forEachOperation({ $case: 'requestTxn', value }, (operation) => {
+    const write = writeOf(operation);
+    if (write !== undefined) keys.push(keysOf(write));
+    if (operation.$case === 'requestRange') keys.push(boundsOf(operation.value));
+    if (operation.$case === 'requestTxn') keys.push(...operation.value.compare.map(boundsOf));
   });
-  return [...compare.map(boundsOf), ...operations];
+  return keys;
 }
 
 /** What is known about a key from the log. */

@@ -1,13 +1,10 @@
 import { expect, it } from 'vitest';
-import {
-  encodeNewestRow,
-  encodePlainRange,
-  isPlainRange,
-} from '../../../../src/member/apply/kv/plain-range.js';
+import { encodeNewestRow, encodePlainRange } from '../../../../src/member/apply/kv/plain-range.js';
 import { AT_ONCE, executeRange } from '../../../../src/member/apply/kv/range.js';
 import type { RangeRequest } from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { encodeRangeResponse } from '../../../../src/protocol/proto/hot/range.js';
 import type { SplitMessage } from '../../../../src/protocol/proto/hot/range-builder.js';
+import { isPlainRange } from '../../../../src/protocol/proto/requests/range-rules.js';
 import type { MvccReader } from '../../../../src/storage/mvcc/reader.js';
 import { openClosingStore } from '../../../storage/mvcc/support.js';
 import { seededRandom } from '../../../support/seeded-random.js';

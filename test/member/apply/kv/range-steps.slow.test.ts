@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { encodeTxnResult } from '../../../../src/member/apply/kv/encode-txn.js';
-import { isPlainRange } from '../../../../src/member/apply/kv/plain-range.js';
 import { executeRange } from '../../../../src/member/apply/kv/range.js';
 import { type ReadPace, readRangeInSteps } from '../../../../src/member/apply/kv/range-steps.js';
 import { executeReadOnlyTxn } from '../../../../src/member/apply/kv/txn.js';
@@ -10,6 +9,7 @@ import {
   RangeRequest_SortTarget as SortTarget,
 } from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { encodeRangeResponse } from '../../../../src/protocol/proto/hot/range.js';
+import { isPlainRange } from '../../../../src/protocol/proto/requests/range-rules.js';
 import type { MessagePieces } from '../../../../src/protocol/proto/wire/message-pieces.js';
 import { openTestStore, type TestStore } from '../../../storage/mvcc/support.js';
 import { Client, compare, op, range, txn } from './support.js';

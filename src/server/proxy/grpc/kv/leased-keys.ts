@@ -1,11 +1,12 @@
 import type { KeyText } from '../../../../base/bytes.js';
 import type { Clock } from '../../../../base/platform/time/clock.js';
-import type {
-  RangeRequest,
+import { boundsOf, isWithin } from '../../../../base/range-bounds.js';
+import {
+  type RangeRequest,
   RangeResponse,
 } from '../../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { answerRange } from '../../../../protocol/proto/requests/range-answer.js';
 import type { WireRange } from '../../cluster/namespace.js';
-import { intervalOf, overlap } from './interval.js';
 
 /** Maximum number of keys that the proxy owns at a time. Further keys are not cached. */
 const MAX_KEYS = 10_000;
@@ -118,9 +119,9 @@ export class LeasedKeys {
    * cluster.
    */
   beginWrite(ranges: readonly WireRange[]): LeasedWrite {
-    const written = ranges.map(intervalOf);
+    const written = ranges.map(boundsOf);
     const keys = [...this.#candidates(ranges)].filter(({ key }) =>
-      written.some((interval) => overlap({ start: key, end: `${key}\0` }, interval)),
+      written.some((bounds) => isWithin(key, bounds)),
     );
     for (const key of keys) {
       key.writers++;
@@ -154,16 +155,11 @@ export class LeasedKeys {
   }
 }
 
-/** Builds the response to a read of a single key from the key's cached response. */
-export function selectCached(response: RangeResponse, request: RangeRequest): RangeResponse {
-  const within = (value: number, least: number, most: number): boolean =>
-    value >= least && (most === 0 || value <= most);
-  const kvs = response.kvs
-    .filter(
-      ({ modRevision, createRevision }) =>
-        within(modRevision, request.minModRevision, request.maxModRevision) &&
-        within(createRevision, request.minCreateRevision, request.maxCreateRevision),
-    )
-    .map((keyValue) => (request.keysOnly ? { ...keyValue, value: Buffer.alloc(0) } : keyValue));
-  return { ...response, kvs: request.countOnly ? [] : kvs };
+/** Encodes the response to a read of a single key from the key's cached response. */
+export async function answerCached(
+  { header, kvs }: RangeResponse,
+  request: RangeRequest,
+): Promise<Buffer> {
+  const answer = await answerRange(kvs, request);
+  return Buffer.from(RangeResponse.encode({ header, ...answer }).finish());
 }

@@ -29,7 +29,7 @@ import { tokenOf } from '../../../services/callers.js';
 import { decodeRequest } from '../../../services/methods.js';
 import type { Namespace, WireRange } from '../../cluster/namespace.js';
 import type { KvCall } from './kv-call.js';
-import { type LeasedKey, LeasedKeys, type ReadOrigin, selectCached } from './leased-keys.js';
+import { answerCached, type LeasedKey, LeasedKeys, type ReadOrigin } from './leased-keys.js';
 import { writtenRanges } from './written-ranges.js';
 
 /** A client writes this value to a leasing key to ask the owner to delete that key. */
@@ -114,14 +114,14 @@ export class Leasing {
       const response = this.#isFresh(leased, context)
         ? leased.response
         : await this.#readAgain(leased, request.key, context);
-      return Buffer.from(RangeResponse.encode(selectCached(response, request)).finish());
+      return answerCached(response, request);
     }
     const mayLease = isPlain && !request.serializable && (leased?.writers ?? 0) === 0;
     if (session === undefined || !mayLease || !this.#keys.mayLease(name)) {
       return this.#next(kv.range.path, bytes, context);
     }
     const response = await this.#lease(request.key, session, context);
-    return Buffer.from(RangeResponse.encode(selectCached(response, request)).finish());
+    return answerCached(response, request);
   }
 
   /**

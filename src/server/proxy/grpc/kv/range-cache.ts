@@ -1,10 +1,16 @@
 import { type KeyText, keyText } from '../../../../base/bytes.js';
 import type { Clock } from '../../../../base/platform/time/clock.js';
 import { nodeClock } from '../../../../base/platform/time/node-clock.js';
+import {
+  boundsOf,
+  isOneKey,
+  isWithin,
+  overlap,
+  type RangeBounds,
+} from '../../../../base/range-bounds.js';
 import { etcdError } from '../../../../protocol/proto/errors.js';
 import { RangeRequest } from '../../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { WireRange } from '../../cluster/namespace.js';
-import { type Interval, intervalOf, isOneKey, overlap } from './interval.js';
 
 /** Maximum number of cached responses, as in etcd. */
 const MAX_ENTRIES = 2048;
@@ -20,7 +26,7 @@ interface Entry {
    * The keys on which the response depends: a write to any of them makes the response outdated.
    * Undefined if the request names a revision.
    */
-  readonly keys: Interval | undefined;
+  readonly keys: RangeBounds | undefined;
 }
 
 /** A read whose response may be cached when it arrives. */
@@ -28,7 +34,7 @@ export interface PendingRead {
   readonly id: string;
   /** The age counts from the request, because the cluster may have answered at once. */
   readonly expiresMillis: number;
-  readonly keys: Interval | undefined;
+  readonly keys: RangeBounds | undefined;
   /**
    * Whether one of the keys was written, or the cache was cleared, while the read was under way.
    */
@@ -49,7 +55,7 @@ export class RangeCache {
   /** Maps a key to the ids of the entries that cover only this key. */
   readonly #byKey = new Map<KeyText, Set<string>>();
   /** Maps the id of each entry that covers several keys to its range. */
-  readonly #ranges = new Map<string, Interval>();
+  readonly #ranges = new Map<string, RangeBounds>();
   readonly #pending = new Set<PendingRead>();
   #bytes = 0;
   /** The last compaction through this proxy. It outlives all responses cached before it. */
@@ -91,7 +97,7 @@ export class RangeCache {
 
   /** Must be called before a read is sent. {@link finish} must follow. */
   begin(request: RangeRequest, token: string): PendingRead {
-    const keys = request.revision > 0 ? undefined : intervalOf(request);
+    const keys = request.revision > 0 ? undefined : boundsOf(request);
     const read = {
       id: idOf(request, token),
       keys,
@@ -121,13 +127,15 @@ export class RangeCache {
 
   /** Must be called after a write, even if the write may have failed. */
   written(range: WireRange): void {
-    const written = intervalOf(range);
-    for (const read of this.#pending) read.isOutdated ||= overlap(read.keys, written);
+    const written = boundsOf(range);
+    for (const read of this.#pending) {
+      if (read.keys !== undefined && overlap(read.keys, written)) read.isOutdated = true;
+    }
     if (isOneKey(written)) {
       for (const id of this.#byKey.get(written.start) ?? []) this.#remove(id);
     } else {
       for (const [key, ids] of this.#byKey) {
-        if (!overlap({ start: key, end: `${key}\0` }, written)) continue;
+        if (!isWithin(key, written)) continue;
         for (const id of ids) this.#remove(id);
       }
     }

@@ -1,17 +1,17 @@
-import { EMPTY_BYTES } from '../../../../base/bytes.js';
+import { keyBytes } from '../../../../base/bytes.js';
+import { FROM_KEY, ONE_KEY } from '../../../../base/key-range.js';
+import { isOneKey } from '../../../../base/range-bounds.js';
 import type { RequestOp } from '../../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { forEachWrite, keysOf } from '../../../../protocol/proto/requests/writes.js';
 import type { WireRange } from '../../cluster/namespace.js';
 
 /** Returns the keys that an operation of a transaction may write. */
 export function writtenRanges({ request }: RequestOp): WireRange[] {
-  switch (request?.$case) {
-    case 'requestPut':
-      return [{ key: request.value.key, rangeEnd: EMPTY_BYTES }];
-    case 'requestDeleteRange':
-      return [request.value];
-    case 'requestTxn':
-      return [...request.value.success, ...request.value.failure].flatMap(writtenRanges);
-    default:
-      return [];
-  }
+  const ranges: WireRange[] = [];
+  forEachWrite(request, (write) => {
+    const keys = keysOf(write);
+    const rangeEnd = isOneKey(keys) ? ONE_KEY : (keys.end ?? FROM_KEY);
+    ranges.push({ key: keyBytes(keys.start), rangeEnd: keyBytes(rangeEnd) });
+  });
+  return ranges;
 }
