@@ -1,4 +1,5 @@
 import { crc32c } from '../base/crc32c.js';
+import { compareKey, type HistoryEvidence, judgeHistory } from '../base/history-match.js';
 import { FROM_KEY_END } from '../base/key-range.js';
 import { isEtcdError, unlessCompacted } from '../protocol/proto/errors.js';
 import type {
@@ -31,6 +32,9 @@ export interface Change {
  * What a watch has seen of a cluster's history. After a reconnect, it tells whether the cluster
  * still has that history. etcd does not: a watch on a restored cluster just waits until the old
  * revision is reached again.
+ *
+ * If the answer is unknown, the watch goes on, as it would with etcd's own client. The cluster itself
+ * ends a watch whose next revision is compacted.
  */
 export class SeenHistory {
   readonly #range: Pick<RangeRequest, 'key' | 'rangeEnd'>;
@@ -115,8 +119,9 @@ export class SeenHistory {
     before: { readonly revision: number; readonly count: number } | undefined,
   ): Promise<void> {
     const change = this.#lastChange;
-    if (change !== undefined && !(await hasChange(read, change))) {
-      throw RollbackError.otherHistory(change.revision);
+    if (change !== undefined) {
+      const { kind } = judgeHistory(change.revision, [await lookUpChange(read, change)]);
+      if (kind === 'different') throw RollbackError.otherHistory(change.revision);
     }
     if (before === undefined) return;
     const { revision, count } = before;
@@ -160,18 +165,25 @@ function checksumOf({ value, version }: KeyValue): number {
   return crc32c(value, version >>> 0);
 }
 
-/** Returns false if the cluster certainly has not made this change. */
-async function hasChange(read: ReadRange, { key, revision, checksum }: Change): Promise<boolean> {
+async function lookUpChange(read: ReadRange, change: Change): Promise<HistoryEvidence> {
+  const { key, revision } = change;
   const then = await unlessCompacted(read({ key, revision }));
-  if (then === undefined) {
-    // After a compaction, only a key that has not changed since can contradict the change.
-    const { header, kvs } = await read({ key });
-    const [kv] = kvs;
-    const isLagging = (header?.revision ?? 0) < revision;
-    if (isLagging || kv === undefined || kv.modRevision > revision) return true;
-    return kv.modRevision === revision && checksumOf(kv) === checksum;
-  }
-  const [kv] = then.kvs;
-  if (checksum === undefined) return kv === undefined;
-  return kv?.modRevision === revision && checksumOf(kv) === checksum;
+  const { header, kvs } = then ?? (await read({ key }));
+  const isLater = then === undefined;
+  const isLagging = isLater && (header?.revision ?? 0) < revision;
+  return isLagging ? undefined : compareChange(change, { revision, after: kvs[0], isLater });
+}
+
+/**
+ * Compares a change with its key as a cluster has it.
+ * @param found the key at a `revision` up to which it had no further change, or at a later one
+ */
+export function compareChange(
+  { key, revision: modRevision, checksum }: Change,
+  found: { revision: number; after: KeyValue | undefined; isLater: boolean },
+): HistoryEvidence {
+  const before =
+    checksum === undefined ? undefined : { modRevision, createRevision: 0, version: 0 };
+  const hasSameValue = found.after && checksumOf(found.after) === checksum;
+  return compareKey({ ...found, key, before, hasSameValue });
 }

@@ -99,7 +99,7 @@ async function copyChanges(
     // The feed is open already, so it cannot have reached another source than this check.
     const { kind } = await checkHistory(parts, signal);
     if (kind !== 'same') {
-      const reason = kind === 'other' ? 'the source was restored or replaced' : COMPACTED;
+      const reason = kind === 'different' ? 'the source was restored or replaced' : COMPACTED;
       return await outdate(parts, copy, reason);
     }
     onCopying();

@@ -27,7 +27,7 @@ export async function deleteAtSource(
   await member.linearizableRead();
   if (!member.following.isPromoted) throw refusal('this cluster is not promoted yet');
   const { kind, provenRevision } = await checkHistory(parts, signal);
-  if (kind === 'other') {
+  if (kind === 'different') {
     throw refusal(
       'the source is not the cluster that the keys came from: it was restored or replaced, and may have keys that were never moved',
     );

@@ -1,4 +1,5 @@
 import { keyBytes, keyText } from '../../base/bytes.js';
+import type { HistoryMatch } from '../../base/history-match.js';
 import { pause } from '../../base/platform/time/pause.js';
 import type { Revision } from '../../client/feed/revision-feed.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
@@ -10,7 +11,7 @@ import { reasonOf } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 import { type KeyFilter, movedKeysAtSource, NamedKeys } from './named-keys.js';
 import { SourceChanges } from './source-changes.js';
-import { checkHistory, type SourceHistory } from './source-history.js';
+import { checkHistory } from './source-history.js';
 
 const TAKEN_BYTES = 1024 * 1024;
 /** Pause between two looks at the keys of a source with another history, in ms. */
@@ -81,7 +82,7 @@ export class LateWrites {
     try {
       const history = await checkHistory(this.#parts, signal);
       await this.#findForeign(history, signal);
-      if (history.kind === 'other' || this.#foreign.count > 0) {
+      if (history.kind === 'different' || this.#foreign.count > 0) {
         feed.end();
         return await pause(FOREIGN_MILLIS, { clock, signal });
       }
@@ -101,10 +102,11 @@ export class LateWrites {
     }
   }
 
-  async #findForeign({ kind, provenRevision }: SourceHistory, signal: AbortSignal): Promise<void> {
+  async #findForeign({ kind, provenRevision }: HistoryMatch, signal: AbortSignal): Promise<void> {
     const { member, logger } = this.#parts;
     const maxModRevision = member.following.state.revision;
-    const filter = kind === 'other' ? {} : { minModRevision: provenRevision + 1, maxModRevision };
+    const filter =
+      kind === 'different' ? {} : { minModRevision: provenRevision + 1, maxModRevision };
     const hadNone = this.#foreign.count === 0;
     this.#foreign =
       kind === 'same'

@@ -1,3 +1,11 @@
+import {
+  agreement,
+  contradiction,
+  type HistoryEvidence,
+  type HistoryMatch,
+  judgeHistory,
+} from '../../base/history-match.js';
+import { compareChange } from '../../client/seen-history.js';
 import { isEtcdError, type RpcError, unlessCompacted } from '../../protocol/proto/errors.js';
 import type { FollowState, SourceChange } from '../../protocol/proto/gen/etcdkitpb/follow.js';
 import type { RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
@@ -6,64 +14,61 @@ import { claimKey } from './claims.js';
 import { compareCopy } from './compare-copy.js';
 import { unavailable } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
-import { sourceChange } from './witnesses.js';
 
 /*
  * The address of the source may lead to a cluster that was restored, or that has started empty. With
  * the same flags it has the same id, and sooner or later it has the old revision. Every step that
  * trusts the source therefore asks here first.
+ *
+ * If the answer is unknown, only the proven revisions are trusted: the copy is made again, and no key
+ * with a later revision is deleted at the source.
  */
 
-export interface SourceHistory {
-  /** `unknown`: the source has compacted what would show it. */
-  readonly kind: 'same' | 'other' | 'unknown';
-  /** Up to this revision, the source certainly has the history that was copied. */
-  readonly provenRevision: number;
-}
-
-/** What the source says about one witness. */
-type Finding = 'confirmed' | 'contradicted' | 'gone';
-
-const OTHER: SourceHistory = { kind: 'other', provenRevision: 0 };
+const REPLACED = contradiction('the source has another id or a lower revision');
 
 export function otherHistory(): RpcError {
   return unavailable('the source was restored or replaced, and must be copied again');
 }
 
 /** Finds out whether the source has the history that was copied from it. */
-export async function checkHistory(
-  parts: FollowParts,
-  signal: AbortSignal,
-): Promise<SourceHistory> {
+export async function checkHistory(parts: FollowParts, signal: AbortSignal): Promise<HistoryMatch> {
   const { member, source } = parts;
   const { state, isPromoted } = member.following;
   const { lastChange, latestPuts, revision } = state;
   const hasLogins = member.auth.enabled && !isPromoted;
-  if (!continues(state, await source.position())) return OTHER;
-  if (hasLogins && (await hasLostLogins(parts, state))) return OTHER;
+  if (!continues(state, await source.position())) return judgeHistory(revision, [REPLACED]);
+  if (hasLogins && (await hasLostLogins(parts, state)))
+    return judgeHistory(revision, [contradiction('the source has lost its users')]);
   const witnesses = lastChange === undefined ? [] : [lastChange, ...latestPuts];
-  const findings = await Promise.all(witnesses.map((each) => findWitness(parts, state, each)));
-  if (findings.includes('contradicted')) return OTHER;
-  const same: SourceHistory = { kind: 'same', provenRevision: revision };
-  if (revision <= 1 || findings[0] === 'confirmed') return same;
-  const confirmed = witnesses.filter((_, at) => findings[at] === 'confirmed');
-  const proofs = confirmed.map((each) => each.revision);
-  if (isPromoted) {
-    // Only this cluster writes its claim, and only into the history that it has copied.
-    const { kvs } = await source.call(SERVICES.kv.range, { key: claimKey(parts) });
-    proofs.push(...kvs.map(({ modRevision }) => modRevision));
-  } else {
-    const comparison = await unlessCompacted(compareCopy(parts, signal));
-    if (comparison !== undefined) return comparison.differing === undefined ? same : OTHER;
-  }
-  const provenRevision = Math.max(0, ...proofs);
-  return provenRevision >= revision ? same : { kind: 'unknown', provenRevision };
+  const evidence = await Promise.all(witnesses.map((each) => findWitness(parts, state, each)));
+  // No key has changed between the last change and the revision of the copy.
+  if (evidence[0]?.kind === 'agreement') evidence.push(agreement(revision));
+  const match = judgeHistory(revision, evidence);
+  if (match.kind !== 'unknown') return match;
+  const further = isPromoted ? findClaim(parts) : compareAllKeys(parts, revision, signal);
+  return judgeHistory(revision, [...evidence, await further]);
+}
+
+/** Only this cluster writes its claim, and only into the history that it has copied. */
+async function findClaim(parts: FollowParts): Promise<HistoryEvidence> {
+  const { kvs } = await parts.source.call(SERVICES.kv.range, { key: claimKey(parts) });
+  return kvs[0] && agreement(kvs[0].modRevision);
+}
+
+async function compareAllKeys(
+  parts: FollowParts,
+  revision: number,
+  signal: AbortSignal,
+): Promise<HistoryEvidence> {
+  const comparison = await unlessCompacted(compareCopy(parts, signal));
+  if (comparison === undefined) return undefined;
+  return comparison.differing === undefined ? agreement(revision) : contradiction('a key differs');
 }
 
 /** @throws RpcError Unavailable unless the source certainly has the history that was copied */
 export async function requireSameHistory(parts: FollowParts, signal: AbortSignal): Promise<void> {
   const { kind } = await checkHistory(parts, signal);
-  if (kind === 'other') throw otherHistory();
+  if (kind === 'different') throw otherHistory();
   if (kind === 'unknown') {
     throw unavailable('the source has compacted changes that were not copied yet');
   }
@@ -81,9 +86,9 @@ export async function checkLastChange(parts: FollowParts): Promise<boolean> {
     if (!continues(state, await parts.source.position())) throw otherHistory();
     return true;
   }
-  const finding = await findChange(parts, state, state.lastChange);
-  if (finding === 'contradicted') throw otherHistory();
-  return finding === 'confirmed';
+  const evidence = await findChange(parts, state, state.lastChange);
+  if (evidence?.kind === 'contradiction') throw otherHistory();
+  return evidence !== undefined;
 }
 
 /** Whether a cluster with this id and revision can have all that was copied. */
@@ -104,13 +109,13 @@ async function findWitness(
   parts: FollowParts,
   state: FollowState,
   witness: SourceChange,
-): Promise<Finding> {
-  const finding = await findChange(parts, state, witness);
-  if (finding !== 'confirmed' || !witness.isDelete) return finding;
+): Promise<HistoryEvidence> {
+  const evidence = await findChange(parts, state, witness);
+  if (evidence?.kind !== 'agreement' || !witness.isDelete) return evidence;
   // A history that never had the key lacks it too.
   const request = { key: witness.key, revision: witness.revision - 1, countOnly: true };
   const before = await unlessCompacted(parts.source.call(SERVICES.kv.range, request));
-  return before?.count === 1 ? 'confirmed' : 'gone';
+  return before?.count === 1 ? evidence : undefined;
 }
 
 /** @param change the last one of its key, up to the revision of the copy */
@@ -118,22 +123,20 @@ async function findChange(
   { source }: FollowParts,
   state: FollowState,
   change: SourceChange,
-): Promise<Finding> {
+): Promise<HistoryEvidence> {
   const read = (revision: number) => source.call(SERVICES.kv.range, { key: change.key, revision });
   let then: RangeResponse | undefined;
   try {
     then = await unlessCompacted(read(state.revision));
   } catch (error) {
-    if (isEtcdError(error, 'FutureRev')) return 'contradicted';
+    if (isEtcdError(error, 'FutureRev')) return REPLACED;
     throw error;
   }
   const { header, kvs } = then ?? (await read(0));
-  const [kv] = kvs;
-  if (!continues(state, header)) return 'contradicted';
-  // After a compaction, only a key that has not changed since can tell.
-  if (then === undefined && (kv === undefined || kv.modRevision > state.revision)) return 'gone';
-  if (kv === undefined) return change.isDelete ? 'confirmed' : 'contradicted';
-  const { revision, checksum } = sourceChange(kv, false);
-  const isSame = !change.isDelete && revision === change.revision && checksum === change.checksum;
-  return isSame ? 'confirmed' : 'contradicted';
+  if (!continues(state, header)) return REPLACED;
+  const [after] = kvs;
+  const isLater = then === undefined;
+  if (change.isDelete && after === undefined && !isLater) return agreement(change.revision);
+  const checksum = change.isDelete ? undefined : change.checksum;
+  return compareChange({ ...change, checksum }, { revision: state.revision, after, isLater });
 }

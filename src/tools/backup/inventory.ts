@@ -1,6 +1,7 @@
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { isInFuture } from './backup-order.js';
 import { type CatalogEntry, type CatalogOptions, readCatalog } from './catalog.js';
+import type { Manifest } from './manifest.js';
 import { type Chain, chainOf, furthestOf } from './segments/chain.js';
 import { parseMark } from './segments/marks.js';
 import { checkedFile, parseSegment, type Segment } from './segments/segment.js';
@@ -33,6 +34,8 @@ export interface Inventory {
   readonly spans: readonly Span[];
   /** Stored changes whose backup has no usable manifest. */
   readonly orphans: readonly Segment[];
+  /** See {@link InventoryOptions.lost}. */
+  readonly lost: ReadonlySet<string>;
   /** When the store was listed. */
   readonly nowMillis: number;
 }
@@ -95,7 +98,23 @@ export function inventoryOf(
   }
   const spans = spansOf(timelines, nowMillis);
   const orphans = [...segments.values()].flat();
-  return { files, entries, chains, timelines, spans, orphans, nowMillis };
+  return { files, entries, chains, timelines, spans, orphans, nowMillis, lost };
+}
+
+/**
+ * Returns an inventory as it would be if some manifests had other fields.
+ * @param fields by the name of the backup
+ */
+export function withManifestFields(
+  { entries, files, nowMillis, lost }: Inventory,
+  fields: ReadonlyMap<string, Partial<Manifest>>,
+): Inventory {
+  const amended = entries.map((entry) =>
+    entry.manifest instanceof Error
+      ? entry
+      : { ...entry, manifest: { ...entry.manifest, ...fields.get(entry.name) } },
+  );
+  return inventoryOf(amended, files, nowMillis, lost);
 }
 
 /**

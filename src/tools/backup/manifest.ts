@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { isError } from '../../base/errors.js';
+import type { LogPosition } from '../../base/history-match.js';
 import { COMPRESSIONS, type Compression } from './compression/compression-kind.js';
 import type { EncryptionKeys } from './encryption/encryption-keys.js';
 
@@ -117,7 +118,7 @@ export interface Manifest {
   readonly members_digest?: string | undefined;
   /** Describes a few rows, by which a cluster with this data is recognized; see `row-sample.ts`. */
   readonly row_sample?: string | undefined;
-  /** Like `row_sample`, for the last few revisions. */
+  /** Like `row_sample`, for the last few revisions, and the last that the previous backup had. */
   readonly last_rows?: string | undefined;
   /** The number of the backup's timeline; see `timelines.ts`. */
   readonly timeline?: number | undefined;
@@ -289,4 +290,8 @@ function parse(text: string): Record<string, unknown> {
 
 function checksum(content: object): string {
   return createHash('sha256').update(JSON.stringify(content)).digest('hex');
+}
+
+export function logPositionOf({ revision, raftTerm, raftIndex }: Manifest): LogPosition {
+  return { revision, term: raftTerm, index: raftIndex };
 }

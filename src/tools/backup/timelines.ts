@@ -1,5 +1,6 @@
+import { compareLogs } from '../../base/history-match.js';
 import { ToolError } from '../../base/tool-error.js';
-import { type Manifest, problemOf } from './manifest.js';
+import { logPositionOf, type Manifest, problemOf } from './manifest.js';
 import { type Chain, completeMillis, furthestOf } from './segments/chain.js';
 
 /*
@@ -241,18 +242,15 @@ function kindOfChange(
   const stored = after.made_after
     ? undefined
     : segments.findLast(({ untilMillis }) => untilMillis < started);
-  // A restore starts the Raft log again, even if it raises the revision. So a lower Raft index or
-  // term shows a restore, but only against a backup with a lower revision: at one and the same
-  // revision, two members may have saved different positions in the log.
+  // Only a backup with a lower revision is known to have an earlier position in the Raft log.
   const older = history
     .slice(-MAX_IDLE_BACKUPS)
     .findLast(({ manifest }) => manifest.revision < after.revision)?.manifest;
-  const hasNewLog =
-    older !== undefined && (after.raftIndex < older.raftIndex || after.raftTerm < older.raftTerm);
+  const logs = older && compareLogs(logPositionOf(older), logPositionOf(after));
   const hasGoneBack =
     after.revision < (stored?.end.revision ?? before.revision) ||
     (before.compactRevision > 0 && after.compactRevision <= 0) ||
-    hasNewLog ||
+    logs?.kind === 'contradiction' ||
     hasNewBump(before, after);
   if (hasGoneBack && isLater(after, before)) return 'went-back';
   return after.keys === 0 && before.keys > 0 ? 'emptied' : undefined;
@@ -274,15 +272,13 @@ function isLater(after: Manifest, before: Manifest): boolean {
 }
 
 /**
- * Whether the revision has grown by more than the Raft index since the previous backup. Normally
- * each revision takes an entry of the log, so that points to a restore with a raised revision. It
- * is no proof, because a standby applies several revisions of its source in one entry. It therefore
- * begins a new timeline, but is not reported to the user as a change.
+ * Whether the Raft log points to a restore, and no stored changes lead up to the backup. That begins
+ * a new timeline. It is no proof, so it is not reported to the user as a change.
  */
 function mayBeRestored(history: readonly Chain[], after: Manifest): boolean {
   const { manifest: before } = history.at(-1) as Chain;
   return (
-    after.raftIndex - before.raftIndex < after.revision - before.revision &&
+    compareLogs(logPositionOf(before), logPositionOf(after)) !== undefined &&
     isLater(after, before) &&
     history.every(({ end }) => end.revision < after.revision)
   );

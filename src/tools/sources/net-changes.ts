@@ -1,6 +1,6 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { compareKey } from '../../base/history-match.js';
 import { joinKeys } from '../../base/key-join.js';
-import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { isUncertainAt } from './abilities.js';
@@ -49,27 +49,6 @@ export async function* keysOf(
 }
 
 /**
- * Whether two versions of a key cannot be of one history. For example, if a later state has a key
- * with the create revision 5, the state at revision 200 must have that key too, with the same
- * create revision.
- * @param before the key at `revision`
- * @param after the key at that or a later revision
- */
-export function contradicts(
-  before: KeyValue | undefined,
-  after: KeyValue | undefined,
-  revision: number,
-): boolean {
-  // Version 0 means unknown: a log does not tell the version of a key that was created before the
-  // log begins.
-  if (after === undefined || after.version === 0 || before?.version === 0) return false;
-  if (after.createRevision > revision) return false;
-  if (before?.createRevision !== after.createRevision) return true;
-  if (after.modRevision > revision) return after.version <= before.version;
-  return after.modRevision !== before.modRevision || after.version !== before.version;
-}
-
-/**
  * Yields how the keys differ between the states around a gap, as changes in revision order.
  * @param wanted limits the revisions. A deletion counts as made at the end of the gap.
  * @throws OtherHistoryError
@@ -84,13 +63,14 @@ export async function* netChanges(
   const found = new ChangedKeys(wanted);
   const pairs = joinKeys(keysOf(early, range), keysOf(late, range), 'value');
   for await (const { key, before, after } of pairs) {
-    const isContradiction = contradicts(before, after, early.revision);
+    const evidence = compareKey({ key, before, after, revision: early.revision, isLater: true });
+    const isContradiction = evidence?.kind === 'contradiction';
     // A state that was rebuilt from a log may lack a key that was written before the log begins.
     // That is neither a deletion nor a contradiction.
     if ((isContradiction || after === undefined) && (await isUncertainIn([early, late], key)))
       continue;
     if (isContradiction)
-      throw new OtherHistoryError(early.source.name, late.source.name, differenceText(key));
+      throw new OtherHistoryError(early.source.name, late.source.name, evidence.reason);
     found.add(key, after?.modRevision ?? gap.to);
   }
   for await (const changes of found.read(late)) yield changes.map((change) => ({ ...change, gap }));
@@ -110,10 +90,6 @@ export async function* lastPuts(
   for await (const { key, modRevision } of keysOf(state, range)) found.add(key, modRevision);
   for await (const changes of found.read(state))
     yield changes.map((change) => ({ ...change, gap }));
-}
-
-export function differenceText(key: Buffer): string {
-  return `they disagree about ${shownKey(key)}`;
 }
 
 /**

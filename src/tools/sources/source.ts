@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, type KeyText, keyBytes } from '../../base/bytes.js';
+import type { LogPosition } from '../../base/history-match.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
 import type { RangeBounds } from '../../base/range-bounds.js';
 import type { TimeBounds, TimeEvidence } from '../../base/time-span.js';
@@ -57,8 +58,7 @@ export interface SourceIdentity {
   readonly clusterId?: bigint | undefined;
   /** Members that the cluster has or had. */
   readonly members?: readonly bigint[] | undefined;
-  /** How far the Raft log was at some revision. The term is 0 if it is not known. */
-  readonly position?: Readonly<Record<'revision' | 'term' | 'index', number>> | undefined;
+  readonly position?: LogPosition | undefined;
 }
 
 /** The revisions that can be read. */

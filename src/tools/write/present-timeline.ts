@@ -1,9 +1,9 @@
+import { compareLogs } from '../../base/history-match.js';
 import type { StatusResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { keyText, problemOf } from '../backup/manifest.js';
+import { keyText, logPositionOf, problemOf } from '../backup/manifest.js';
 import { type Chain, furthestOf } from '../backup/segments/chain.js';
 import { inventoryWithin } from '../backup/stores/inventory-within.js';
 import { latestTimelineOf, type StoreTimeline } from '../backup/timelines.js';
-import { hasNewLog } from '../sources/history/same-history.js';
 
 /*
  * Finds the timeline that the undo of a write names. Only manifests are read, because a write must
@@ -43,16 +43,12 @@ export async function presentTimeline(search: TimelineSearch): Promise<number | 
 function canConfirm({ chains }: StoreTimeline, status: StatusResponse, hasKey: boolean): boolean {
   const { manifest, end } = furthestOf(chains) as Chain;
   if (problemOf(manifest) !== undefined || (keyText(manifest) !== 'none' && !hasKey)) return false;
-  const stored = {
-    revision: manifest.revision,
-    term: manifest.raftTerm,
-    index: manifest.raftIndex,
-  };
+  const stored = logPositionOf(manifest);
   const present = {
     revision: status.header?.revision ?? 0,
     term: Number(status.raftTerm),
     index: Number(status.raftIndex),
   };
   const hasGoneBack = present.revision <= stored.revision || present.revision < end.revision;
-  return !hasGoneBack && !hasNewLog({ position: stored }, { position: present });
+  return !hasGoneBack && compareLogs(stored, present) === undefined;
 }

@@ -4,7 +4,9 @@
  * cluster is proved to continue that backup's history. Otherwise a restore would mix two histories,
  * for example from before and after a restore of the cluster.
  */
+
 import { errorMessage } from '../../../base/errors.js';
+import { compareLogs } from '../../../base/history-match.js';
 import { FROM_KEY_END } from '../../../base/key-range.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
@@ -12,7 +14,7 @@ import { BackupDamage } from '../damage.js';
 import { BackupKeyError } from '../encryption/encryption-keys.js';
 import { OwnKeys } from '../encryption/key-ids.js';
 import { type Inventory, readInventory } from '../inventory.js';
-import { keyKindOf, type Manifest } from '../manifest.js';
+import { keyKindOf, logPositionOf, type Manifest } from '../manifest.js';
 import { restorablePeriod } from '../metrics/backup-metrics.js';
 import { DAY } from '../period.js';
 import { latestTimelineOf } from '../timelines.js';
@@ -199,9 +201,10 @@ export class BackupChoice {
   async #hasNewLog(backup: Manifest, revision: number): Promise<boolean> {
     const { client, callOptions } = this.#options;
     const status = await client.maintenance.status({ ...callOptions(), expected: 'any' });
-    // Each revision takes an entry, except in a standby, which applies several at once.
-    const entries = status.follow === undefined ? revision - backup.revision : 0;
-    return status.raftTerm < backup.raftTerm || status.raftIndex < backup.raftIndex + entries;
+    const present = { revision, term: Number(status.raftTerm), index: Number(status.raftIndex) };
+    const { kind } = compareLogs(logPositionOf(backup), present) ?? {};
+    const isStandby = status.follow !== undefined;
+    return kind === 'contradiction' || (kind === 'suspicion' && !isStandby);
   }
 
   /**

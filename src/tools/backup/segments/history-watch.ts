@@ -1,6 +1,12 @@
+import {
+  agreement,
+  contradiction,
+  type HistoryEvidence,
+  judgeHistory,
+} from '../../../base/history-match.js';
 import { FROM_KEY_END } from '../../../base/key-range.js';
 import { InterruptedError, RevisionFeed } from '../../../client/feed/revision-feed.js';
-import { isEtcdError } from '../../../protocol/proto/errors.js';
+import { isEtcdError, unlessCompacted } from '../../../protocol/proto/errors.js';
 import { type Event, Event_EventType } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { encodeKeyValue, encodeTombstone } from '../../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../../storage/backend/backend.js';
@@ -10,6 +16,8 @@ import type { Position } from './segment.js';
 import { hashRow } from './segment-content.js';
 
 type Cluster = Pick<FollowerOptions, 'client' | 'callOptions'>;
+
+const COMPACTED = 'the cluster has compacted changes that are not stored yet';
 
 /** Changes of one revision. */
 export interface RevisionPart {
@@ -45,6 +53,8 @@ export class ReconnectedError extends Error {
  * that etcd writes for them. If the store ends with revision 150, the watch begins with 150, not
  * 151. The rows of 150 are thus received again, and their hash must equal the stored one. That
  * proves that the cluster has not been restored to another history meanwhile.
+ *
+ * If the answer is unknown, nothing is appended to the stored changes, and a full backup follows.
  */
 export class HistoryWatch {
   /** Throws HistoryLostError, ReconnectedError or RpcError. */
@@ -71,6 +81,8 @@ export class HistoryWatch {
   async *#changes(start: Position): AsyncGenerator<RevisionPart, void> {
     /** The number of the next change within its revision, which is a part of its row's key. */
     let sub = 0;
+    // Without a hash, the caller has proved the start in another way.
+    let isProven = start.hash === undefined;
     try {
       for await (const parts of this.#feed) {
         for (const { revision, events, isComplete } of parts) {
@@ -80,8 +92,10 @@ export class HistoryWatch {
           if (isStart) this.#hashStart(rows);
           // Compare as soon as the first revision is whole. Waiting for the next one would not do:
           // a restored cluster may be idle, and be at the same revision by chance.
-          if ((isComplete || !isStart) && this.#differsFrom(start))
-            await this.#refuseHistory(start);
+          if (!isProven && (isComplete || !isStart)) {
+            await this.#requireSameHistory(start);
+            isProven = true;
+          }
           if (!isStart) yield { revision, rows, leases: leasesOf(events), isComplete };
         }
       }
@@ -94,23 +108,22 @@ export class HistoryWatch {
     for (const row of rows) this.startHash = hashRow(row, this.startHash);
   }
 
-  #differsFrom({ hash }: Position): boolean {
-    return hash !== undefined && hash !== this.startHash;
+  async #requireSameHistory(start: Position): Promise<void> {
+    const { kind, reason } = judgeHistory(start.revision, [await this.#compareStart(start)]);
+    if (kind === 'different') throw new OtherHistoryError(reason);
+    if (kind === 'unknown') throw new HistoryLostError(COMPACTED);
   }
 
-  /**
-   * Throws the error for a first revision whose rows differ from the stored ones. That normally
-   * means another history. But a compaction at that very revision may also have removed the rows of
-   * its deletions. To tell the two cases apart, the revision before it is read: after such a
-   * compaction the read fails, and its error is thrown instead.
-   */
-  async #refuseHistory(start: Position): Promise<never> {
+  async #compareStart({ revision, hash }: Position): Promise<HistoryEvidence> {
+    if (hash === this.startHash) return agreement(revision);
+    // The rows also differ if a compaction at this very revision has removed those of its deletions.
+    // The revision before it cannot be read then.
     const { client, callOptions } = this.#cluster;
-    await client.kv.range(
-      { key: FROM_KEY_END, keysOnly: true, revision: start.revision - 1 },
-      { ...callOptions(), expected: 'any' },
+    const request = { key: FROM_KEY_END, keysOnly: true, revision: revision - 1 };
+    const before = await unlessCompacted(
+      client.kv.range(request, { ...callOptions(), expected: 'any' }),
     );
-    throw new OtherHistoryError('the cluster has another history than the backups');
+    return before && contradiction('the cluster has another history than the backups');
   }
 }
 
@@ -118,7 +131,7 @@ export class HistoryWatch {
 function watchError(error: unknown): unknown {
   if (error instanceof InterruptedError) return new ReconnectedError('the watch was interrupted');
   if (!isEtcdError(error, 'Compacted')) return error;
-  return new HistoryLostError('the cluster has compacted changes that are not stored yet');
+  return new HistoryLostError(COMPACTED);
 }
 
 function leasesOf(events: readonly Event[]): Set<bigint> {

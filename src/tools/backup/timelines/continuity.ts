@@ -1,10 +1,17 @@
 import { buffer } from 'node:stream/consumers';
 import { crc32c } from '../../../base/crc32c.js';
+import {
+  agreement,
+  contradiction,
+  type HistoryEvidence,
+  judgeHistory,
+  suspicion,
+} from '../../../base/history-match.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { oneByOne } from '../chunks.js';
 import { decrypted, encrypted } from '../encryption/encryption.js';
 import type { EncryptionKeys } from '../encryption/encryption-keys.js';
-import { type Inventory, inventoryOf } from '../inventory.js';
+import { type Inventory, withManifestFields } from '../inventory.js';
 import type { Manifest } from '../manifest.js';
 import { type Chain, chainOf, furthestOf } from '../segments/chain.js';
 import { hashRow } from '../segments/segment-content.js';
@@ -23,6 +30,9 @@ import { changeRows, readProblem, type StoreReading } from './stored-rows.js';
  * Decides whether a new backup continues the newest stored state of its cluster, or begins a
  * timeline. Revisions alone do not tell, because a restored cluster can pass its old revision
  * before the next backup. So a few rows of the new snapshot are compared with the stored ones.
+ *
+ * Unknown is the usual answer between two backups of a cluster that compacts. The backup then stays on
+ * its timeline, unless something points to a restore. Reads across such a join warn.
  *
  * A writer with a public key cannot read stored changes. It puts the hashes of its own rows into
  * the manifest, encrypted, and readers finish the comparison.
@@ -50,90 +60,111 @@ export async function placedManifest(
   backup: NewBackup,
   earlier: readonly Chain[],
 ): Promise<Manifest> {
-  const { fs, snapshot, keys, secret } = backup;
-  const sample = new RowSample(keys !== undefined, secret);
-  for (const row of await lastRows(fs, snapshot, backup.manifest.revision)) sample.add(...row);
   const known = timelinesOf(earlier);
   const stored = latestTimelineOf(known, backup.manifest.clusterId);
+  const newest = stored && furthestOf(stored.chains);
+  const { evidence = [], continues } = stored ? await gatherEvidence(backup, stored, known) : {};
+  const match = judgeHistory(newest?.end.revision ?? 0, evidence);
   const compared = {
     ...backup.manifest,
-    last_rows: sample.text,
-    ...(stored && (await compareWithStored(backup, stored))),
+    last_rows: await lastRowsText(backup, newest?.manifest),
+    ...(continues && { continues }),
+    ...(newest && match.kind === 'different' && divergedFrom(newest)),
   };
   const succeeds = await predecessorsOf({ ...backup, manifest: compared }, earlier);
   const manifest = succeeds.length === 0 ? compared : { ...compared, succeeds };
   const timelines = timelinesOf([...earlier, chainOf(manifest, [])]);
   const own = timelines.at(-1) as StoreTimeline;
-  const seemsToContinue = stored !== undefined && own.chains.length > 1;
-  if (seemsToContinue && (await returnsWithoutProof(backup, stored, known)))
+  if (match.isSuspect && own.chains.length > 1)
     return { ...manifest, timeline: Math.max(...known.map(({ number }) => number)) + 1 };
   // A recorded number is final. If a restore is only suspected, stored changes may yet disprove it.
   const isSuspected = timelines.length > 1 && own.chains.length === 1 && own.change === undefined;
   return isSuspected ? manifest : { ...manifest, timeline: own.number };
 }
 
-async function compareWithStored(
-  backup: NewBackup,
-  { chains }: StoreTimeline,
-): Promise<Partial<Manifest>> {
-  const { manifest, store, keys, leftBackup, signal } = backup;
-  const newest = furthestOf(chains) as Chain;
-  const diverged = { diverged: true, diverged_from: newest.manifest.name } as const;
-  const isLeft = chains.some((chain) => chain.manifest.name === leftBackup);
-  if (isLeft || manifest.revision < newest.end.revision) return diverged;
-  if (await differsFromSnapshot(backup, newest.manifest)) return diverged;
+/**
+ * Returns {@link Manifest.last_rows}. One of the previous backup's last rows is repeated, so that
+ * readers find the proof of the join in the two manifests.
+ */
+async function lastRowsText(
+  { fs, snapshot, manifest, keys, secret }: NewBackup,
+  previous: Manifest | undefined,
+): Promise<string> {
+  const own = await lastRows(fs, snapshot, manifest.revision);
+  const shared = previous && (await lastRows(fs, snapshot, previous.revision)).at(-1);
+  const sample = new RowSample(keys !== undefined, secret);
+  if (shared && !own.some(([key]) => key.equals(shared[0]))) sample.add(...shared);
+  for (const row of own) sample.add(...row);
+  return sample.text;
+}
 
-  const hashes = await hashesToCompare(backup, newest);
-  if (hashes.length === 0) return {};
+function divergedFrom({ manifest }: Chain): Partial<Manifest> {
+  return { diverged: true, diverged_from: manifest.name };
+}
+
+/** Compares a new backup with the end of a timeline. `continues` is the part that is left to readers. */
+async function gatherEvidence(
+  backup: NewBackup,
+  stored: StoreTimeline,
+  timelines: readonly StoreTimeline[],
+): Promise<{ readonly evidence: HistoryEvidence[] } & Pick<Manifest, 'continues'>> {
+  const { manifest, store, keys, leftBackup, signal } = backup;
+  const newest = furthestOf(stored.chains) as Chain;
+  const isLeft = stored.chains.some((chain) => chain.manifest.name === leftBackup);
+  if (isLeft || manifest.revision < newest.end.revision)
+    return { evidence: [contradiction('the cluster has gone back')] };
+  const ofSnapshot = await compareWithSnapshot(backup, newest.manifest);
+  const evidence = [ofSnapshot, findReturn(manifest, stored, timelines)];
+  if (ofSnapshot?.kind === 'contradiction') return { evidence };
+
+  const { hashes, proof } = await hashesToCompare(backup, newest);
+  if (hashes.length === 0) return { evidence };
   if (keys !== undefined && 'recipients' in keys) {
     const sealed = await buffer(encrypted(oneByOne([Buffer.from(JSON.stringify(hashes))]), keys));
-    return { continues: { backup: newest.manifest.name, rows: sealed.toString('base64') } };
+    const continues = { backup: newest.manifest.name, rows: sealed.toString('base64') };
+    // If the rows differ after all, the readers begin the timeline.
+    return { evidence: [...evidence, proof], continues };
   }
   const reading = { store, signal, keys: { identities: [], passphrase: keys?.passphrase } };
-  return (await unlessUnreadable(hasRows(newest, hashes, reading))) === false ? diverged : {};
+  const areEqual = await unlessUnreadable(hasRows(newest, hashes, reading));
+  if (areEqual === undefined) return { evidence };
+  return { evidence: [...evidence, areEqual ? proof : contradiction('a stored change differs')] };
 }
 
 /**
- * Whether a restored cluster is back after another cluster id has taken its place in the store,
- * and has no row left that could be compared. It has either run beside the other one, or was
- * restored again to the same point. The numbers in the manifests are the same in both cases, so the
- * backup begins a timeline, and readers join only what the rows prove.
+ * Looks for a restored cluster that is back after another cluster id has taken its place in the
+ * store. It has either run beside the other one, or was restored again.
  */
-async function returnsWithoutProof(
-  { fs, snapshot, manifest }: NewBackup,
+function findReturn(
+  manifest: Manifest,
   stored: StoreTimeline,
   timelines: readonly StoreTimeline[],
-): Promise<boolean> {
+): HistoryEvidence {
   const latest = (stored.chains.at(-1) as Chain).manifest;
   // A higher number would only rename a timeline that has no recorded one.
-  if (latest.timeline === undefined) return false;
+  if (latest.timeline === undefined) return undefined;
   // A cluster that was never restored has a Raft entry for each of its revisions.
   const wasRestored = manifest.raftIndex < manifest.revision;
   const wasReplaced = timelines.some(
     ({ number, chains }) =>
       number > stored.number && (chains[0] as Chain).manifest.name > latest.name,
   );
-  const { end } = furthestOf(stored.chains) as Chain;
-  const bumpedTo = manifest.bumped_to ?? 0;
-  const hasCompactedChanges = bumpedTo < end.revision && end.revision < manifest.compactRevision;
-  if (!(wasRestored && wasReplaced && hasCompactedChanges)) return false;
-  // The rows up to a bump prove nothing, because a second restore brings the same ones.
-  const rows = await lastRows(fs, snapshot, end.revision);
-  return rows.every(([key]) => mainRevisionOf(key) <= bumpedTo);
+  return wasRestored && wasReplaced ? suspicion('another cluster has taken its place') : undefined;
 }
 
-/** Whether a new backup has other rows than an earlier full backup at the same revisions. */
-async function differsFromSnapshot(
+/** Compares the rows of a new backup with those of an earlier full backup at the same revisions. */
+async function compareWithSnapshot(
   { fs, snapshot, secret, source }: NewBackup,
   earlier: Manifest,
-): Promise<boolean> {
+): Promise<HistoryEvidence> {
   const samples = [earlier, { ...earlier, row_sample: earlier.last_rows }];
   const matches = await matchSamples(fs, snapshot, samples, secret);
-  if (matches.some(({ hasOtherRow }) => hasOtherRow)) return true;
+  if (matches.some(({ hasOtherRow }) => hasOtherRow)) return contradiction('a row differs');
   // HashKV, etcd's hash of the key history, is comparable only if the cluster was never compacted.
-  if (earlier.hashKv === undefined || earlier.compactRevision > 0) return false;
-  const hash = await source.uncompactedHash?.(earlier.revision);
-  return hash !== undefined && hash !== earlier.hashKv;
+  const isComparable = earlier.hashKv !== undefined && earlier.compactRevision <= 0;
+  const hash = isComparable ? await source.uncompactedHash?.(earlier.revision) : undefined;
+  if (hash === undefined) return agreement(Math.max(...matches.map(({ lastEqual }) => lastEqual)));
+  return hash === earlier.hashKv ? agreement(earlier.revision) : contradiction('the hashes differ');
 }
 
 /**
@@ -152,8 +183,7 @@ export async function finishComparisons(
     };
     const isContinued = await unlessUnreadable(compare());
     if (isContinued === undefined) continue;
-    const diverged = { diverged: true, diverged_from: earlier.manifest.name } as const;
-    results.set(name, { continues: undefined, ...(!isContinued && diverged) });
+    results.set(name, { continues: undefined, ...(!isContinued && divergedFrom(earlier)) });
   }
   return results;
 }
@@ -165,12 +195,7 @@ export async function withFinishedComparisons(
 ): Promise<Inventory> {
   const results = await finishComparisons(inventory, reading);
   if (![...results.values()].some(({ diverged }) => diverged)) return inventory;
-  const entries = inventory.entries.map((entry) =>
-    entry.manifest instanceof Error
-      ? entry
-      : { ...entry, manifest: { ...entry.manifest, ...results.get(entry.name) } },
-  );
-  return inventoryOf(entries, inventory.files, inventory.nowMillis);
+  return withManifestFields(inventory, results);
 }
 
 /** Whether the stored changes of a chain have these rows, as far as they reach. */
@@ -188,19 +213,23 @@ async function hasRows(chain: Chain, hashes: RowHashes, reading: StoreReading): 
   return unseen.size === 0;
 }
 
-/** Returns what a new snapshot still tells of the last stored changes of a chain. */
+/**
+ * Returns what a new snapshot still tells of the last stored changes of a chain, and the `proof` that
+ * equal hashes give. The creations of keys give none, because their values are gone.
+ */
 async function hashesToCompare(
   { fs, snapshot }: NewBackup,
   { manifest, end }: Chain,
-): Promise<RowHashes> {
-  if (end.revision === manifest.revision) return [];
+): Promise<{ readonly hashes: RowHashes; readonly proof?: HistoryEvidence }> {
+  if (end.revision === manifest.revision) return { hashes: [] };
   const inChanges = (hashes: RowHashes): RowHashes =>
     hashes.filter(([revision]) => revision > manifest.revision);
   const rows = await lastRows(fs, snapshot, end.revision);
   const ofRows = inChanges(rows.map((row) => [mainRevisionOf(row[0]), hashRow(row)]));
-  if (ofRows.length > 0) return ofRows;
+  const [newest] = ofRows.at(-1) ?? [];
+  if (newest !== undefined) return { hashes: ofRows, proof: agreement(newest) };
   const creations = await lastCreations(fs, snapshot, end.revision);
-  return inChanges(creations.map(([revision, key]) => [revision, crc32c(key)]));
+  return { hashes: inChanges(creations.map(([revision, key]) => [revision, crc32c(key)])) };
 }
 
 /**

@@ -1,4 +1,5 @@
 import { createHash, createHmac } from 'node:crypto';
+import { agreement, type HistoryEvidence } from '../../../base/history-match.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { createRevisionOf, keyOf, versionOf } from '../../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../../storage/backend/backend.js';
@@ -15,8 +16,7 @@ import { hashRow } from '../segments/segment-content.js';
 
 /*
  * Recognizes the data of one cluster in the snapshot of another, for `predecessors.ts` and
- * `continuity.ts`. A *row* is
- * one revision of one key, as the database stores it.
+ * `continuity.ts`. A *row* is one revision of one key, as the database stores it.
  *
  * A cluster that was restored from a backup has the backup's rows at the same revisions, whatever
  * its id and whichever tool restored it. So each manifest describes a few rows, spread over the
@@ -69,6 +69,8 @@ export interface SampleMatch {
    * counts as neither, because it may have been compacted.
    */
   readonly equal: number;
+  /** The revision of the last of them, or 0. */
+  readonly lastEqual: number;
   readonly hasOtherRow: boolean;
 }
 
@@ -99,6 +101,7 @@ async function matchSample(
   const entries = row_sample?.match(/\S+/g) ?? [];
   const sampled = entries.length;
   let equal = 0;
+  let lastEqual = 0;
   for (const entry of entries) {
     const [main, sub, digest, machine, content] = entry.split('.');
     const [, value] = (await rowAt(bucket, Number(main), Number(sub))) ?? [];
@@ -108,10 +111,23 @@ async function matchSample(
     const differs =
       digestOf(value, file.encodings.includes('age')) !== digest ||
       (machine === ownMachine && content !== ownContent);
-    if (differs) return { sampled, equal, hasOtherRow: true };
+    if (differs) return { sampled, equal, lastEqual, hasOtherRow: true };
     equal++;
+    lastEqual = Number(main);
   }
-  return { sampled, equal, hasOtherRow: false };
+  return { sampled, equal, lastEqual, hasOtherRow: false };
+}
+
+/** Returns the rows that two manifests both describe, and whose content is known to be equal. */
+export function compareSamples(one: Manifest, other: Manifest): HistoryEvidence[] {
+  const entriesOf = ({ row_sample = '', last_rows = '' }: Manifest): string[] =>
+    `${row_sample} ${last_rows}`.match(/\S+/g) ?? [];
+  const others = new Set(entriesOf(other));
+  return entriesOf(one).map((entry) => {
+    const [main, _sub, _digest, machine] = entry.split('.');
+    const coversContent = machine !== undefined || !one.file.encodings.includes('age');
+    return coversContent && others.has(entry) ? agreement(Number(main)) : undefined;
+  });
 }
 
 /**

@@ -1,3 +1,4 @@
+import { agreement, contradiction, judgeHistory } from '../../../base/history-match.js';
 import type { Manifest } from '../manifest.js';
 import { type Chain, firstRevisionOf, furthestOf } from '../segments/chain.js';
 import type { BranchPoint } from '../timelines.js';
@@ -18,6 +19,9 @@ import {
  *   compared one by one.
  * - A restore with a revision bump compacts them, and leaves only the restored state. The branch
  *   point is the revision at which the parent had exactly that state.
+ *
+ * Where it is unknown whether revisions are shared, they count as not shared: the branch point is then
+ * a lower bound, or there is none.
  */
 
 /** At most this many backups of the parent are unpacked for one comparison. */
@@ -184,8 +188,12 @@ async function lastSharedRow(
     const expected = restored.filter(({ revision }) => revision <= start);
     if (expected.length === 0) continue;
     for await (const { rows } of replay(chain, start, reading)) {
-      if (hasRows(new Map(rows.map((row) => [row.key, row])), expected))
-        return newestRevision(expected);
+      const hashes = new Map(rows.map(({ key, hash }) => [key, hash]));
+      const evidence = expected.map(({ key, hash, revision }) =>
+        hashes.get(key) === hash ? agreement(revision) : contradiction('a restored row differs'),
+      );
+      const { kind, provenRevision } = judgeHistory(newest, evidence);
+      if (kind !== 'different') return provenRevision;
       break;
     }
   }

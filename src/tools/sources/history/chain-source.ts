@@ -3,6 +3,7 @@ import { boundsOf, isOneKey, isWithin, type RangeBounds } from '../../../base/ra
 import type { TimeBounds, TimeEvidence, TimeSpan } from '../../../base/time-span.js';
 import { hashOf } from '../../../base/value-hash.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { logPositionOf } from '../../backup/manifest.js';
 import { type Chain, chainOf } from '../../backup/segments/chain.js';
 import type { Segment } from '../../backup/segments/segment.js';
 import type { SegmentIndex } from '../../backup/segments/segment-index.js';
@@ -185,11 +186,11 @@ export class ChainSource implements KeySource {
   }
 
   async identity(): Promise<SourceIdentity> {
-    const { clusterId, memberId, revision, raftTerm: term, raftIndex: index } = this.chain.manifest;
+    const { clusterId, memberId } = this.chain.manifest;
     return {
       clusterId: BigInt(`0x${clusterId}`),
       members: [BigInt(`0x${memberId}`)],
-      position: { revision, term, index },
+      position: logPositionOf(this.chain.manifest),
     };
   }
 

@@ -47,12 +47,20 @@ export interface GrowingLineage extends Lineage {
   reachBack(revision: number): Promise<readonly Extent[]>;
 }
 
+/** Where one source ends and another goes on, and how far they are proven to be one history. */
+export interface Join {
+  readonly revision: number;
+  readonly provenRevision: number;
+}
+
 /** What one place has of one history. */
 export interface ExtentGroup {
   /** Never empty when it is opened. */
   readonly extents: readonly Extent[];
   /** What is in the place but cannot be used, such as a backup with a damaged manifest. */
   readonly shortfalls: readonly Shortfall[];
+  /** Only for a store of backups: the joins across the gaps between its backups. */
+  readonly joins?: readonly Join[];
   /** Only for a store of backups. */
   readonly lineage?: GrowingLineage;
   times(request: TimesRequest): AsyncIterable<TimeEvidence>;
@@ -145,4 +153,12 @@ export function assignRanges(extents: readonly Extent[]): AssignedRange[] {
     ranges.push({ from: before?.from ?? start + 1, to, extent });
   }
   return ranges;
+}
+
+/** Returns the revisions that an unnoticed restore may have dropped. The best proof of a join counts. */
+export function unprovenSpans(joins: readonly Join[]): RevisionSpan[] {
+  const proofs = new Map<number, number>();
+  for (const { revision, provenRevision } of joins)
+    proofs.set(revision, Math.max(provenRevision, proofs.get(revision) ?? 0));
+  return [...proofs].flatMap(([to, proven]) => (proven < to ? { from: proven + 1, to } : []));
 }

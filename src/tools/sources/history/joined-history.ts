@@ -36,7 +36,7 @@ import {
 } from '../source.js';
 import { type AssignedRange, type Extent, extentAt, lastOf } from './extent.js';
 import { type JoinOptions, KnownExtents } from './known-extents.js';
-import { hasNewLog } from './same-history.js';
+import { findNewLog } from './same-history.js';
 
 /**
  * One history of a cluster, joined by revision from the running cluster, its backups, snapshots and
@@ -126,7 +126,7 @@ export class JoinedHistory implements JoinedSource {
     const mayHaveEnded =
       live !== undefined &&
       live.last > end.last &&
-      hasNewLog(await end.source.identity(), await live.source.identity());
+      findNewLog(await end.source.identity(), await live.source.identity()) !== undefined;
     return {
       number: lineage.number,
       mayHaveEnded,
@@ -334,10 +334,12 @@ export class JoinedHistory implements JoinedSource {
     const revision = wanted ?? lastOf(known.all);
     if (known.live !== undefined && revision >= known.live.first) return known.live;
     const near = extentAt(known.all, revision);
-    if (near !== undefined && near.kind !== 'log') return near;
-    await known.reach(revision);
+    if (near === undefined || near.kind === 'log') await known.reach(revision);
     const extent = extentAt(known.all, revision);
-    if (extent !== undefined) return extent;
+    if (extent !== undefined) {
+      known.warnIfUnproven({ from: revision, to: revision });
+      return extent;
+    }
     const gap = gapAround(known.revisions, revision);
     if (gap !== undefined) throw new GapError(revision, gap);
     throw etcdError(revision > known.revisions.current ? 'FutureRev' : 'Compacted');
@@ -457,8 +459,11 @@ export class JoinedHistory implements JoinedSource {
     reading: { extent: Extent | undefined },
   ): AsyncGenerator<readonly SourceChange[]> {
     const { range } = request;
-    if (assigned.extent !== undefined)
-      return yield* assigned.extent.source.changes({ ...request, from, to });
+    if (assigned.extent !== undefined) {
+      const { source } = assigned.extent;
+      if (source !== this.#cluster) this.#known.warnIfUnproven({ from, to });
+      return yield* source.changes({ ...request, from, to });
+    }
     if (assigned.isSkipped) return;
     const open = async (revision: number) => {
       reading.extent = await this.#extentAt(revision);

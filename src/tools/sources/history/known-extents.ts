@@ -6,7 +6,7 @@ import { SegmentRefusal } from '../../backup/segments/segment-store.js';
 import { extendTo } from '../abilities.js';
 import type { Lineage } from '../lineage.js';
 import { OtherHistoryError } from '../net-changes.js';
-import type { KeySource, SourceRange, SourceRevisions } from '../source.js';
+import type { KeySource, RevisionSpan, SourceRange, SourceRevisions } from '../source.js';
 import {
   type AssignedRange,
   assignRanges,
@@ -14,10 +14,12 @@ import {
   type ExtentGroup,
   extentAt,
   extentOf,
+  type Join,
   lastOf,
   type Place,
+  unprovenSpans,
 } from './extent.js';
-import { disagreement } from './same-history.js';
+import { matchExtents } from './same-history.js';
 
 /**
  * After this many failed reads, a whole place is left out, so that a broken store is not tried file
@@ -45,6 +47,8 @@ interface OpenPlace {
   readonly group: ExtentGroup;
   /** The extents of the group, without what has turned out to be unreadable. */
   extents: readonly Extent[];
+  /** Its joins with the cluster, and with the places that were open before it. */
+  readonly joins: Join[];
   /** The number of failed reads. */
   losses: number;
 }
@@ -56,6 +60,9 @@ type Refutation = [OpenPlace, OtherHistoryError];
  * Keeps track of what a `JoinedHistory` can read. It opens a place only when a read needs revisions
  * that the open ones lack, checks that the place is of the same history, and drops what turns out
  * to be unreadable. After each such step it works out again which extent serves which revisions.
+ *
+ * If it is unknown whether a place has the same history, the place is joined, and a read of its
+ * unproven revisions warns. If something points to a restore, it is left out.
  */
 export class KnownExtents {
   all: readonly Extent[] = [];
@@ -83,6 +90,7 @@ export class KnownExtents {
   #answered = 0;
   /** The oldest revision back to which stores have been asked for their ancestors. */
   #reached = Number.POSITIVE_INFINITY;
+  #unproven: readonly RevisionSpan[] = [];
   #isScopeLifted = false;
   /** Places are opened one at a time. This is the end of that queue. */
   #turn: Promise<unknown> = Promise.resolve();
@@ -181,6 +189,18 @@ export class KnownExtents {
     this.#tell(`Warning: ${consequence}: ${known.message}`);
   }
 
+  /** Call it before revisions are read from a place. One warning names all that are unproven. */
+  warnIfUnproven(read: RevisionSpan): void {
+    const spans = this.#unproven;
+    if (!spans.some(({ from, to }) => from <= read.to && read.from <= to)) return;
+    const first = Math.min(...spans.map(({ from }) => from));
+    const last = Math.max(...spans.map(({ to }) => to));
+    const revisions = first === last ? `revision ${first}` : `revisions ${first} to ${last}`;
+    this.#tell(
+      `Warning: the history is joined without proof: no restore is known to have dropped ${revisions}, but none was ruled out`,
+    );
+  }
+
   #tell(line: string): void {
     if (!this.#told.has(line)) this.#options.onNotice?.(line);
     this.#told.add(line);
@@ -225,7 +245,7 @@ export class KnownExtents {
       // history cannot have a later revision than the cluster. If it has one, it is of another
       // history.
       await this.#askCluster();
-      const opened = { place, group, extents: group.extents, losses: 0 };
+      const opened = { place, group, extents: group.extents, joins: [], losses: 0 };
       for (const { source } of this.#isScopeLifted ? group.extents : []) source.liftScope();
       refuted = await this.#requireSameHistory(opened);
       this.open = [...this.open, opened];
@@ -275,7 +295,7 @@ export class KnownExtents {
   }
 
   /**
-   * Returns why a place and other extents cannot be one history. If the newest extent of the place
+   * Returns why a place must not be joined with other extents. If the newest extent of the place
    * cannot be read, it is dropped and the one before it is compared.
    */
   async #compare(opened: OpenPlace, others: readonly Extent[]): Promise<string | undefined> {
@@ -283,7 +303,11 @@ export class KnownExtents {
       const newest = extentAt(opened.extents, lastOf(opened.extents));
       if (newest === undefined) return undefined;
       try {
-        return await disagreement(others, opened.extents, this.#options.scope);
+        const match = await matchExtents(others, opened.extents, this.#options.scope);
+        if (match.kind === 'different' || match.isSuspect) return match.reason;
+        const revision = Math.min(newest.last, lastOf(others));
+        opened.joins.push({ revision, provenRevision: match.provenRevision });
+        return undefined;
       } catch (error) {
         // The key to decrypt the backups is missing or wrong, so trying an older backup would not
         // help.
@@ -367,6 +391,10 @@ export class KnownExtents {
 
   #assignRanges(): void {
     this.all = [...(this.live ? [this.live] : []), ...this.open.flatMap(({ extents }) => extents)];
+    const usable = this.open.filter(({ extents }) => extents.length > 0);
+    this.#unproven = unprovenSpans(
+      usable.flatMap(({ joins, group }) => joins.concat(group.joins ?? [])),
+    );
     const restores = this.lineages.flatMap((lineage) => lineage.restores);
     const isSkipped = ({ from, to }: AssignedRange): boolean =>
       restores.some(

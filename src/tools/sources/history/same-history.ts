@@ -1,9 +1,18 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
+import {
+  agreement,
+  compareKey,
+  compareLogs,
+  contradiction,
+  type HistoryEvidence,
+  type HistoryMatch,
+  judgeHistory,
+} from '../../../base/history-match.js';
 import { joinKeys } from '../../../base/key-join.js';
 import { errorFromReason, errorText } from '../../../client/errors.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
-import { contradicts, differenceText, isUncertainIn, keysOf } from '../net-changes.js';
+import { isUncertainIn, keysOf } from '../net-changes.js';
 import {
   ALL_KEYS,
   keyAt,
@@ -15,50 +24,61 @@ import type { SourceState } from '../source-diff.js';
 import { type Extent, extentAt, lastOf } from './extent.js';
 
 /*
- * Checks that two places belong to one history before they are joined. Ids and revisions do not
- * prove that: after a restore, a cluster can have its old id and reach the same revisions again
- * with other changes. Mixing the two would show, or write back, values that this cluster never had.
+ * Compares two places before they are joined. Mixing two histories would show, or write back, values
+ * that this cluster never had.
  */
 
 /** Number of revisions, and of keys, whose values are compared. The newest ones are taken. */
 const SAMPLE = 32;
 
 /**
- * Returns why two groups of extents cannot be one history, or undefined if nothing speaks against
- * it. It first compares the ids of clusters and members, and then keys, at the last revision of the
- * group that ends earlier:
+ * Judges whether two groups of extents have one history, up to the last revision of the group that
+ * ends earlier. It first compares the ids of clusters and members, and then keys:
  * - If the newer group has that revision too, its state there must have the results of the older
  *   group's last changes.
- * - If a gap lies between the groups, no key after the gap may contradict the state before it (see
- *   `contradicts` in `net-changes.ts`).
+ * - If a gap lies between the groups, no key after the gap may contradict the state before it, and
+ *   those that are unchanged prove the history up to their revisions.
  * @param scope the keys to compare if the user may not read all
  */
-export async function disagreement(
+export async function matchExtents(
   one: readonly Extent[],
   other: readonly Extent[],
   scope: SourceRange,
-): Promise<string | undefined> {
+): Promise<HistoryMatch> {
   const [older, newer] = lastOf(one) < lastOf(other) ? [one, other] : [other, one];
   const end = lastOf(older);
   const next = newer.filter(({ first }) => first > end).sort((a, b) => a.first - b.first)[0];
   const [early, late] = [extentAt(older, end), extentAt(newer, end) ?? next];
-  if (early === undefined || late === undefined) return undefined;
+  if (early === undefined || late === undefined) return judgeHistory(end, []);
+  return judgeHistory(end, await gatherEvidence({ early, late, last: lastOf(newer) }, scope));
+}
+
+/** `early` ends the older group, `late` goes on from there, and `last` ends the newer group. */
+async function gatherEvidence(
+  { early, late, last }: { early: Extent; late: Extent; last: number },
+  scope: SourceRange,
+): Promise<HistoryEvidence[]> {
+  const end = early.last;
   const [before, after] = [await early.source.identity(), await late.source.identity()];
   const hasIds = before.clusterId !== undefined && after.clusterId !== undefined;
-  if (hasIds && before.clusterId !== after.clusterId) return 'their cluster ids differ';
-  if (early.kind === 'cluster' && late.kind !== 'cluster' && lastOf(newer) > end)
-    return `the cluster is at revision ${end}, and has not reached ${lastOf(newer)}`;
+  if (hasIds && before.clusterId !== after.clusterId)
+    return [contradiction('their cluster ids differ')];
+  if (early.kind === 'cluster' && late.kind !== 'cluster' && last > end)
+    return [contradiction(`the cluster is at revision ${end}, and has not reached ${last}`)];
   const isApart = late.first > end;
-  if (isApart && !hasIds && areStrangers(before, after)) return 'they have no member in common';
-  if (isApart && hasNewLog(before, after)) return 'the cluster was restored in between';
+  if (isApart && !hasIds && areStrangers(before, after))
+    return [contradiction('they have no member in common')];
+  const newLog = isApart ? findNewLog(before, after) : undefined;
+  if (newLog !== undefined) return [newLog];
   late.source.liftScope();
-  const compare = async (range: SourceRange): Promise<string | undefined> => {
+  const compare = async (range: SourceRange): Promise<HistoryEvidence[]> => {
     const state = { source: late.source, revision: Math.max(end, late.first) };
     const changes = isApart ? [] : await lastChanges(early, range);
-    const key = await (changes.length > 0
-      ? differingChange(changes, state)
-      : differingKey({ source: early.source, revision: end }, state, range));
-    return key && differenceText(key);
+    const evidence = await (changes.length > 0
+      ? compareChanges(changes, end, state)
+      : compareStates({ source: early.source, revision: end }, state, range));
+    // If both have that very state, the deletions after its last put were compared too.
+    return isApart ? evidence : [...evidence, agreement(end)];
   };
   return compare(ALL_KEYS).catch((error: unknown) => {
     if (!isEtcdError(errorFromReason(errorText(error)), 'PermissionDenied')) throw error;
@@ -75,18 +95,12 @@ function areStrangers(one: SourceIdentity, other: SourceIdentity): boolean {
   return some.length > 0 && others.length > 0 && !some.some((id) => others.includes(id));
 }
 
-/**
- * Whether the Raft log was started anew between two sources, as a restore does. Without a restore
- * the term never falls, and each revision takes at least one entry of the log.
- */
-export function hasNewLog(one: SourceIdentity, other: SourceIdentity): boolean {
+/** Compares the Raft logs of two sources, if the second is known to be further. */
+export function findNewLog(one: SourceIdentity, other: SourceIdentity): HistoryEvidence {
   const [before, after] = [one.position, other.position];
-  if (before === undefined || after === undefined || after.revision <= before.revision)
-    return false;
-  return (
-    (after.term > 0 && after.term < before.term) ||
-    after.index - before.index < after.revision - before.revision
-  );
+  return before && after && before.revision < after.revision
+    ? compareLogs(before, after)
+    : undefined;
 }
 
 /**
@@ -113,52 +127,55 @@ async function lastChanges(
   return changes.every(({ isDelete }) => isDelete) ? [] : changes;
 }
 
-/**
- * Checks that a state has the result of each change: the value that was put, or no key after a
- * deletion. Returns the first key for which it has not, or undefined.
- */
-async function differingChange(
+/** Looks up in a state the keys of some changes, which were their last ones up to `revision`. */
+async function compareChanges(
   changes: readonly SourceChange[],
+  revision: number,
   state: SourceState,
-): Promise<Buffer | undefined> {
-  const { source, revision } = state;
-  const found = await Promise.all(changes.map((one) => keyAt(source, one.keyValue.key, revision)));
-  for (const [at, { isDelete, keyValue }] of changes.entries()) {
-    const other = found[at];
-    const isSame = isDelete
-      ? other === undefined
-      : other?.value.equals(keyValue.value) && !contradicts(keyValue, other, revision);
-    if (!isSame && !(await isUncertainIn([state], keyValue.key))) return keyValue.key;
-  }
-  return undefined;
+): Promise<HistoryEvidence[]> {
+  const isLater = state.revision > revision;
+  const compare = async ({ isDelete, keyValue }: SourceChange): Promise<HistoryEvidence> => {
+    const { key, value } = keyValue;
+    const before = isDelete ? undefined : keyValue;
+    const after = await keyAt(state.source, key, state.revision);
+    const hasSameValue = after?.value.equals(value);
+    const evidence = compareKey({ key, revision, before, after, isLater, hasSameValue });
+    return (await isUncertainIn([state], key)) ? undefined : evidence;
+  };
+  return Promise.all(changes.map(compare));
 }
 
 /**
- * Returns a key that proves that the later state has not come from the earlier one; undefined if
- * there is none. The revisions and versions of all keys are compared. Values are compared only for
- * a sample: the most recently written of the keys that have the same revision in both states.
+ * Compares the revisions and versions of all keys. Values are compared only for a sample: the most
+ * recently written of the keys that have the same revision in both states.
  */
-async function differingKey(
+async function compareStates(
   early: SourceState,
   late: SourceState,
   range: SourceRange,
-): Promise<Buffer | undefined> {
+): Promise<HistoryEvidence[]> {
+  const { revision } = early;
   early.source.liftScope();
   const newest = (all: KeyValue[]): KeyValue[] =>
     all.sort((a, b) => b.modRevision - a.modRevision).slice(0, SAMPLE);
   let shared: KeyValue[] = [];
   const pairs = joinKeys(keysOf(early, range), keysOf(late, range), 'value');
   for await (const { key, before, after } of pairs) {
-    const isLost = after === undefined && early.revision === late.revision;
-    const isContradiction = isLost || contradicts(before, after, early.revision);
-    if (isContradiction && !(await isUncertainIn([early, late], key))) return key;
+    const evidence = compareKey({
+      key,
+      revision,
+      before,
+      after,
+      isLater: late.revision > revision,
+    });
+    if (evidence !== undefined && !(await isUncertainIn([early, late], key))) return [evidence];
     if (after === undefined || after.modRevision !== before?.modRevision) continue;
     if (shared.push(after) > 2 * SAMPLE) shared = newest(shared);
   }
   const changes: SourceChange[] = [];
   for (const { key } of newest(shared)) {
-    const keyValue = await keyAt(early.source, key, early.revision);
+    const keyValue = await keyAt(early.source, key, revision);
     if (keyValue !== undefined) changes.push({ isDelete: false, keyValue });
   }
-  return differingChange(changes, late);
+  return compareChanges(changes, revision, late);
 }

@@ -1,11 +1,13 @@
+import { judgeHistory } from '../../../base/history-match.js';
 import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../../base/time-span.js';
-import { type Chain, completeMillis } from '../../backup/segments/chain.js';
+import { type Chain, completeMillis, firstRevisionOf } from '../../backup/segments/chain.js';
 import { indexedFile } from '../../backup/segments/segment-index.js';
 import type { StoredFile } from '../../backup/store.js';
+import { compareSamples } from '../../backup/timelines/row-sample.js';
 import type { CountedChanges, RevisionSpan, SourceRange, TimesRequest } from '../source.js';
 import type { StoreAccess } from './chain-rows.js';
 import { ChainSource, RowCache, storedBytes } from './chain-source.js';
-import type { Extent, ExtentGroup } from './extent.js';
+import type { Extent, ExtentGroup, Join } from './extent.js';
 
 /*
  * Presents the backups of a store as the extents of a joined history, and finds the times of their
@@ -58,9 +60,28 @@ export function storedExtents(
   return {
     extents,
     shortfalls: [],
+    joins: joinsAcrossGaps(chains),
     times: (request) => storedTimes(sources, request),
     close: () => cache.close(),
   };
+}
+
+/**
+ * Backups that overlap were compared when the later one was made. For the others, only the manifests
+ * are compared here, so that a read does not unpack every later backup.
+ */
+function joinsAcrossGaps(chains: readonly Chain[]): Join[] {
+  const joins: Join[] = [];
+  let furthest: Chain | undefined;
+  for (const chain of chains.toSorted((a, b) => firstRevisionOf(a) - firstRevisionOf(b))) {
+    const revision = furthest?.end.revision ?? 0;
+    if (furthest !== undefined && revision < firstRevisionOf(chain)) {
+      const match = judgeHistory(revision, compareSamples(furthest.manifest, chain.manifest));
+      joins.push({ revision, provenRevision: match.provenRevision });
+    }
+    if (chain.end.revision >= revision) furthest = chain;
+  }
+  return joins;
 }
 
 /** Returns the names of the indexes and extracts among the files of a store. */

@@ -14,7 +14,13 @@ import type { Restore } from '../lineage.js';
 import type { TimesRequest } from '../source.js';
 import { timeText } from '../time/moment.js';
 import { Timeline } from '../time/timeline.js';
-import { type Extent, type ExtentGroup, extentsUpTo, type GrowingLineage } from './extent.js';
+import {
+  type Extent,
+  type ExtentGroup,
+  extentsUpTo,
+  type GrowingLineage,
+  type Join,
+} from './extent.js';
 
 /*
  * Presents one timeline of a store, and its ancestors up to their branch points, as one place of a
@@ -58,6 +64,12 @@ export class StoredLineage implements ExtentGroup, GrowingLineage {
     this.extents = extentsUpTo(own.group.extents, own.last);
     this.#options = options;
     this.#parts = [own];
+  }
+
+  get joins(): Join[] {
+    return this.#parts.flatMap(({ group: { joins = [] }, last }) =>
+      joins.filter(({ revision }) => revision < last),
+    );
   }
 
   async reachBack(revision: number): Promise<readonly Extent[]> {

@@ -1,0 +1,72 @@
+/** Between two backups of a compacting cluster, a restore may leave no trace. */
+
+import { describe, expect, it } from 'vitest';
+import { jsonLines, Site } from './site.js';
+
+const UNPROVEN = /^Warning: the history is joined without proof: .* dropped revision 4,/m;
+
+/** Revision 4 is stored, and is the last one. */
+async function backedUp(isEncrypted: boolean): Promise<Site> {
+  const site = await Site.start(isEncrypted);
+  await site.member.put('/k', 'shared');
+  await site.member.put('/stable', 'x');
+  await site.member.put('/k', 'stored');
+  await site.backUp();
+  return site;
+}
+
+/** Passes the stored revision and Raft index, and keeps only the last version of a key. */
+async function overwriteAndCompact(site: Site, key: string): Promise<void> {
+  for (let left = 10; left > 0; left--) await site.member.del('/none');
+  for (const value of ['1', '2', '3']) await site.member.put(key, value);
+  await site.member.client.kv.compact({ revision: await site.revision(), physical: true });
+}
+
+const READS = [
+  'get /k --rev=4 --context=prod',
+  'get / --prefix --rev=4 --context=prod',
+  'history /k --context=prod',
+  'revert --rev=4 --overwrite --dry-run --context=prod',
+];
+
+describe.each([false, true])('(public key: %s)', (isEncrypted) => {
+  it('a read says that a restore may have dropped its revision', async () => {
+    const site = await backedUp(isEncrypted);
+    await site.restore('--rev=3');
+    await overwriteAndCompact(site, '/k');
+    for (const line of READS) expect((await site.run(line)).stderr, line).toMatch(UNPROVEN);
+    await site.backUp();
+    for (const line of [...READS, 'history /k --from=STORE'])
+      expect((await site.run(line)).stderr, line).toMatch(UNPROVEN);
+  });
+
+  it('no read warns if the last stored change is still in the cluster', async () => {
+    const site = await backedUp(isEncrypted);
+    await overwriteAndCompact(site, '/other');
+    for (const line of READS) expect((await site.succeed(line)).stderr).not.toContain('Warning');
+    await site.backUp();
+    for (const line of READS) expect((await site.succeed(line)).stderr).not.toContain('Warning');
+  });
+
+  it('regular backups stay on their timeline, and only unproven revisions get a warning', async () => {
+    const site = await backedUp(isEncrypted);
+    for (let left = 3; left > 0; left--) {
+      await overwriteAndCompact(site, '/k');
+      expect((await site.backUp()).stderr).toBe('');
+    }
+    const listed = await site.succeed(`backup list ${site.store} -w=json`);
+    expect(jsonLines(listed.stdout).map(({ timeline }) => timeline)).toEqual([1, 1, 1, 1]);
+    for (const line of [
+      `backup list ${site.store}`,
+      'backup verify STORE --drill',
+      `backup restore STORE --data-dir=${site.newPath()}`,
+      'get /k --from=STORE',
+      'get /k --rev=3 --context=prod',
+      `get /k --rev=${await site.revision()} --context=prod`,
+    ]) {
+      expect((await site.succeed(line)).stderr, line).not.toContain('Warning');
+    }
+    const { stderr } = await site.succeed('history /k --context=prod');
+    expect(stderr.match(/Warning/g)).toHaveLength(1);
+  });
+});
