@@ -8,7 +8,7 @@ import type { Chain } from '../../tools/backup/segments/chain.js';
 import { changesOf } from '../../tools/backup/segments/stored-changes.js';
 import type { BackupStore } from '../../tools/backup/store.js';
 import { clustersWarning } from '../../tools/backup/timelines/clusters.js';
-import { changeText } from '../../tools/backup/timelines/history-change.js';
+import { alarmingChanges, changeText } from '../../tools/backup/timelines/history-change.js';
 import { looksReset } from '../../tools/backup/timelines/reset.js';
 import {
   historyChanges,
@@ -31,9 +31,7 @@ const AGE_UNITS = [
 /** Returns the warnings about losses of data, about several clusters, and about a wrong clock. */
 export function storeWarnings(store: BackupStore, inventory: Inventory): string[] {
   return [
-    ...historyChanges(inventory.chains)
-      .filter(({ after }) => after.begun_by !== 'restore' && after.begun_by !== 'accepted-reset')
-      .map((change) => changeText(store, change)),
+    ...alarmingChanges(inventory.chains).map((change) => changeText(store, change)),
     clustersWarning(inventory.chains),
     clockWarning(inventory),
   ].filter((warning) => warning !== undefined);

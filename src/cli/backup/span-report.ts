@@ -77,15 +77,27 @@ function untimedText(untimed: readonly Period[]): string {
   ].join('');
 }
 
-export function windowJson({ state, problems, span }: WindowCheck): string {
+export function windowJson({ state, problems, span, earlier }: WindowCheck): string {
   const met = state === 'unreadable' ? null : state === 'sound';
-  const window = { met, problems, ...(span && spanJson(span)) };
+  const earlier_spans = earlier.length === 0 ? undefined : earlier.map((each) => spanJson(each));
+  const window = { met, problems, ...(span && spanJson(span)), earlier_spans };
   return `${JSON.stringify({ window })}\n`;
 }
 
-export function windowText({ state, problems, span }: WindowCheck): string {
+export function windowText({ state, problems, span, earlier }: WindowCheck): string {
   if (problems.length > 0 || span === undefined) return `window: not met: ${problems.join('; ')}\n`;
-  const { fromMillis, untilMillis, toRevision, untimed } = span;
-  const verdict = state === 'sound' ? 'met' : 'not checked, only listed';
-  return `window: ${verdict}, from ${isoText(fromMillis)} until ${isoText(untilMillis)} (revision ${toRevision})\n${untimedText(untimed)}`;
+  const spans = [...earlier, span];
+  const from = isoText((earlier[0] ?? span).fromMillis);
+  const result = state === 'sound' ? 'met' : 'not checked, only listed';
+  return [
+    `window: ${result}, from ${from} until ${isoText(span.untilMillis)} (revision ${span.toRevision})\n`,
+    ...earlier.map((before, at) => pauseText(before, spans[at + 1] as Span)),
+    untimedText(spans.flatMap(({ untimed }) => untimed)),
+  ].join('');
+}
+
+/** Nothing tells whether the cluster was down between two timelines, or only its backup. */
+function pauseText({ untilMillis }: Span, { fromMillis, timeline }: Span): string {
+  if (fromMillis <= untilMillis) return '';
+  return `Nothing was backed up from ${isoText(untilMillis)} to ${isoText(fromMillis)}, when timeline ${timeline} began.\n`;
 }

@@ -17,9 +17,9 @@ import { columns } from '../../cli/output/columns.js';
 import { table } from '../../cli/output/table-printer.js';
 import { type Inventory, readInventory } from '../../tools/backup/inventory.js';
 import { parseLength } from '../../tools/backup/period.js';
-import { windowProblems } from '../../tools/backup/spans.js';
 import { noBackups } from '../../tools/backup/stores/no-backups.js';
 import { openStore } from '../../tools/backup/stores/open-store.js';
+import { windowProblems } from '../../tools/backup/window.js';
 
 const FLAGS = {
   spans: boolFlag('list only the ranges available for point-in-time recovery'),
@@ -67,7 +67,7 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
     await this.#print(inventory, flags.spans);
     if (maxAgeMillis === undefined) return;
     const demand = { windowMillis: 0, maxAgeMillis };
-    const [problem] = windowProblems(inventory.spans, demand, inventory.nowMillis);
+    const [problem] = windowProblems(inventory, demand);
     if (problem !== undefined) throw new CommandFailure(ExitCode.Error, problem);
   }
 

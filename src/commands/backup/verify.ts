@@ -30,7 +30,7 @@ import {
   type CheckOptions,
   checkBackups,
 } from '../../tools/backup/restore/check-backups.js';
-import type { WindowDemand } from '../../tools/backup/spans.js';
+import type { WindowDemand } from '../../tools/backup/window.js';
 import { unpacking } from '../../tools/sources/open/open-source.js';
 
 const DEFAULT_MAX_AGE = '1h';

@@ -1,6 +1,6 @@
 import { isInFuture } from './backup-order.js';
 import { keyText } from './manifest.js';
-import { HOUR, isoText, lengthText, type Period, totalMillis, without } from './period.js';
+import { HOUR, type Period, totalMillis, without } from './period.js';
 import { type Chain, completeMillis, firstRevisionOf, lastMillis } from './segments/chain.js';
 import { restorableChains, type StoreTimeline } from './timelines.js';
 
@@ -187,41 +187,6 @@ function repeatedPeriods(history: readonly Chain[]): (Period & { readonly first:
     const passed = without({ fromMillis, untilMillis }, jumps);
     return passed.map((period) => ({ ...period, first }));
   });
-}
-
-/** What `backup verify --window` and `--max-age` require of a store. */
-export interface WindowDemand {
-  /** Every state of this period before now must be restorable. 0 asks only for the newest state. */
-  readonly windowMillis: number;
-  /** The greatest age of the newest state. */
-  readonly maxAgeMillis: number;
-}
-
-/** Returns why a store does not meet a demand; nothing if it does. */
-export function windowProblems(
-  spans: readonly Span[],
-  { windowMillis, maxAgeMillis }: WindowDemand,
-  nowMillis: number,
-): string[] {
-  const [newest, before] = [spans.at(-1), spans.at(-2)];
-  if (newest === undefined) return ['nothing can be restored'];
-  const { fromMillis, untilMillis } = newest;
-  if (isInFuture(untilMillis, nowMillis)) {
-    return [`the newest state is dated in the future, ${isoText(untilMillis)}: a clock is wrong`];
-  }
-  const problems: string[] = [];
-  const age = nowMillis - untilMillis;
-  if (age > maxAgeMillis) {
-    problems.push(
-      `the newest state is ${lengthText(age)} old, more than ${lengthText(maxAgeMillis)}`,
-    );
-  }
-  if (windowMillis > 0 && fromMillis > nowMillis - windowMillis) {
-    const why = before === undefined ? 'there is no earlier backup' : gapText(before, newest);
-    const length = lengthText(Math.max(0, nowMillis - fromMillis));
-    problems.push(`the states go back ${length}, not ${lengthText(windowMillis)}: ${why}`);
-  }
-  return problems;
 }
 
 /** Says what lies between two spans. */

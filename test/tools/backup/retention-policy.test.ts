@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { parseRetention } from '../../../src/tools/backup/retention/policy.js';
 import {
+  type Decision,
   judgeBackups,
   judgeSelected,
-  type Verdict,
 } from '../../../src/tools/backup/retention/retention.js';
 import { backup, listing, nameOf } from './window/listing.js';
 
 const policy = (keep: string, within = '') => parseRetention(keep, within) ?? { rules: [] };
-const touched = (verdicts: Verdict[]) =>
+const touched = (verdicts: Decision[]) =>
   verdicts.filter(({ action }) => action !== 'keep').map(({ name }) => name);
 
 describe('the unit of --keep-within', () => {

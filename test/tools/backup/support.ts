@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { CatalogEntry } from '../../../src/tools/backup/catalog.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
 import type { KeepRule } from '../../../src/tools/backup/retention/policy.js';
-import { judgeBackups, type Verdict } from '../../../src/tools/backup/retention/retention.js';
+import { type Decision, judgeBackups } from '../../../src/tools/backup/retention/retention.js';
 import { type Chain, chainOf } from '../../../src/tools/backup/segments/chain.js';
 import type { SnapshotSource } from '../../../src/tools/backup/snapshot-source.js';
 import type { BackupStore } from '../../../src/tools/backup/store.js';
@@ -41,7 +41,7 @@ export async function readChains(store: BackupStore): Promise<readonly Chain[]> 
 export function expiredBackups(
   catalog: readonly CatalogEntry[],
   rules: readonly KeepRule[],
-): readonly Verdict[] {
+): readonly Decision[] {
   const chains = catalog.flatMap(({ manifest }) =>
     manifest instanceof Error ? [] : [chainOf(manifest, [])],
   );

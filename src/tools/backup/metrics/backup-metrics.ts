@@ -99,10 +99,9 @@ export class RestorableGauges {
   }
 }
 
-/** Returns what {@link RestorableGauges} show for the spans of a store. */
+/** Returns what {@link RestorableGauges} show for the `unbrokenSpans` of a store. */
 export function restorablePeriod(spans: readonly Period[]): Period {
-  const { fromMillis = 0, untilMillis = 0 } = spans.at(-1) ?? {};
-  return { fromMillis, untilMillis };
+  return { fromMillis: spans[0]?.fromMillis ?? 0, untilMillis: spans.at(-1)?.untilMillis ?? 0 };
 }
 
 const HELP = {

@@ -31,7 +31,7 @@ import { planRecovery, planWith } from '../segments/recovery-plan.js';
 import { SegmentRefusal } from '../segments/segment-store.js';
 import { verifyChanges } from '../segments/stored-changes.js';
 import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
-import { type Span, type WindowDemand, windowProblems } from '../spans.js';
+import type { Span } from '../spans.js';
 import { type BackupStore, StoreError } from '../store.js';
 import { type BackupTarget, backupTargets } from '../stores/backup-location.js';
 import { clustersWarning } from '../timelines/clusters.js';
@@ -40,6 +40,13 @@ import { recordTimelines } from '../timelines/record-timelines.js';
 import { type Reset, resetText } from '../timelines/reset.js';
 import { historyChanges } from '../timelines.js';
 import { v2Warning } from '../v2-keys.js';
+import {
+  spansAcrossRestores,
+  spansWithin,
+  unbrokenSpans,
+  type WindowDemand,
+  windowProblems,
+} from '../window.js';
 import {
   checkArchives,
   checkAtRestKeys,
@@ -120,6 +127,8 @@ export interface WindowCheck {
   readonly problems: readonly string[];
   /** The newest span. */
   readonly span: Span | undefined;
+  /** The spans of earlier timelines that the window reaches, oldest first. */
+  readonly earlier: readonly Span[];
 }
 
 /** The backups may be intact, but their cluster has come back empty. */
@@ -174,11 +183,12 @@ export async function* checkBackups(
     }
     // Read the store again: the checks have changed the manifests, and a backup follower may have
     // stored more changes meanwhile.
-    const after = last.inventory && (await readInventory(last.store, { index: 'rebuild', lost }));
-    const isWholeStore = after !== undefined && !last.isNamed && isLatest(options.state ?? {});
-    const reset = isWholeStore
-      ? await recordTimelines(after, { ...options, store: last.store })
-      : undefined;
+    const listed = last.inventory && (await readInventory(last.store, { index: 'rebuild', lost }));
+    const isWholeStore = listed !== undefined && !last.isNamed && isLatest(options.state ?? {});
+    const all = options.all || Boolean(demand?.windowMillis);
+    const { reset, inventory: after = listed } = isWholeStore
+      ? await recordTimelines(listed, { ...options, all, store: last.store })
+      : {};
     if (drillIn)
       await recordFailure(last, damage, states.has('unreadable') ? undefined : reset, options);
     if (reset !== undefined) yield { part: 'reset', reset };
@@ -187,7 +197,7 @@ export async function* checkBackups(
     }
     const bytes = last.manifest instanceof Error ? undefined : last.manifest?.file.bytes;
     const isSound = states.size === 1 && states.has('sound') && reset === undefined;
-    await record(isSound, bytes, after && restorablePeriod(after.spans));
+    await record(isSound, bytes, after && restorablePeriod(unbrokenSpans(after)));
   } catch (error) {
     await record(false).catch((refusal: unknown) => {
       options.onNotice?.(`the metrics are not written: ${errorMessage(refusal)}`);
@@ -229,13 +239,13 @@ async function checkWindow(
   unread: ReadonlySet<string>,
   options: CheckOptions,
 ): Promise<WindowCheck> {
-  const { spans, nowMillis } = inventory;
-  const problems = windowProblems(spans, demand, nowMillis);
+  const spans = spansWithin(unbrokenSpans(inventory), demand.windowMillis, inventory.nowMillis);
+  const problems = windowProblems(inventory, demand);
   const needed = neededChains(await withoutOtherKeys(store, inventory, options), demand);
   let state: WindowCheck['state'] = 'sound';
   if (problems.length > 0) state = 'damaged';
   else if (needed.some(({ manifest }) => unread.has(manifest.name))) state = 'unreadable';
-  return { part: 'window', state, problems, span: spans.at(-1) };
+  return { part: 'window', state, problems, span: spans.at(-1), earlier: spans.slice(0, -1) };
 }
 
 /** Returns the backups to check: all of them, the one with a chosen state, or the needed ones. */
@@ -324,25 +334,39 @@ async function withoutOtherKeys(
   const hasNewestState =
     ownNewest?.toRevision === newest?.toRevision &&
     newest?.chains.some(({ manifest }) => manifest === ownNewest?.chains.at(-1)?.manifest);
-  const meetsDemand =
-    demand === undefined || windowProblems(own.spans, demand, nowMillis).length === 0;
+  const meetsDemand = demand === undefined || windowProblems(own, demand).length === 0;
   return hasNewestState && meetsDemand ? own : inventory;
 }
 
 /** Returns the backups that have the newest state, and those of the window. */
-function neededChains({ timelines, spans, nowMillis }: Inventory, demand?: WindowDemand): Chain[] {
-  const history = timelines.at(-1)?.chains ?? [];
+function neededChains(inventory: Inventory, demand?: WindowDemand): Chain[] {
+  const history = inventory.timelines.at(-1)?.chains ?? [];
   const newest = furthestOf(history);
   const revision = newest?.end.revision ?? 0;
-  const inSpan = spans.at(-1)?.chains ?? [];
-  const within = demand?.windowMillis ? chainsWithin(inSpan, demand.windowMillis, nowMillis) : [];
-  const first = history.findIndex(({ manifest }) => manifest === within[0]?.manifest);
-  return history.filter(
-    (chain, at) =>
-      chain === newest ||
-      (first >= 0 && at >= first) ||
-      chain.stored.some(({ end }) => end.revision > revision),
+  const latest = history.filter(
+    (chain) => chain === newest || chain.stored.some(({ end }) => end.revision > revision),
   );
+  return [
+    ...latest,
+    ...(demand?.windowMillis ? chainsOfWindow(inventory, demand.windowMillis) : []),
+  ];
+}
+
+/** Returns the backups that a window may need, with the damaged ones between them. */
+function chainsOfWindow(inventory: Inventory, windowMillis: number): Chain[] {
+  const { timelines, nowMillis } = inventory;
+  // Branch points are found after the checks, so any restore may yet turn out to leave no gap.
+  const spans = spansWithin(spansAcrossRestores(inventory), windowMillis, nowMillis);
+  const within = chainsWithin(
+    spans.flatMap(({ chains }) => chains),
+    windowMillis,
+    nowMillis,
+  );
+  const needed = new Set(within.map(({ manifest }) => manifest));
+  return timelines.flatMap(({ chains }) => {
+    const first = chains.findIndex(({ manifest }) => needed.has(manifest));
+    return first < 0 ? [] : chains.slice(first);
+  });
 }
 
 /**

@@ -12,8 +12,7 @@ import { plansFor, type RecoveryPlan } from '../segments/recovery-plan.js';
 import { coveredTimes } from '../spans.js';
 import { type BackupStore, isFileRefusal } from '../store.js';
 import { clusterIdOf, clustersOf } from '../timelines/clusters.js';
-import { changeText, unrecoveredChange } from '../timelines/history-change.js';
-import { historyChanges } from '../timelines.js';
+import { alarmingChanges, changeText } from '../timelines/history-change.js';
 import { v2Warning } from '../v2-keys.js';
 
 /*
@@ -89,8 +88,7 @@ function* revisionWarnings({ store, inventory, chosen, revision }: Choice): Gene
 function* timeWarnings({ store, inventory, chosen, revision, state }: Choice): Generator<string> {
   const { chains, entries } = inventory;
   const { manifest } = chosen;
-  const changes = historyChanges(chains.slice(0, chains.indexOf(chosen) + 1));
-  const change = unrecoveredChange(changes, manifest) ?? changes.at(-1);
+  const change = alarmingChanges(chains.slice(0, chains.indexOf(chosen) + 1)).at(-1);
   if (change !== undefined) yield `${changeText(store, change)}; name that file to use it`;
   const clock = clockWarning(inventory);
   if (clock !== undefined) yield clock;

@@ -27,11 +27,11 @@ import {
 import { requireTagged } from '../tags.js';
 import type { Retention } from './policy.js';
 import {
+  type Decision,
   isClearable,
   judgeBackups,
   judgeSelected,
   type Selection,
-  type Verdict,
 } from './retention.js';
 import { numbersToRecord, recordNumbers } from './timeline-numbers.js';
 
@@ -45,12 +45,12 @@ import { numbersToRecord, recordNumbers } from './timeline-numbers.js';
  */
 
 /** What became of a backup. */
-export interface Pruned extends Omit<Verdict, 'action'> {
+export interface Pruned extends Omit<Decision, 'action'> {
   /**
    * `locked`: the backup should be removed, but the store protects some or all of its files from
    * that.
    */
-  readonly action: Verdict['action'] | 'locked';
+  readonly action: Decision['action'] | 'locked';
   /**
    * Whether the backup has stored changes, and the backup follower that stored them ran without
    * `--keep-within`. The user is warned when such a backup is removed.
@@ -136,20 +136,20 @@ async function* pruneBackups(
 ): AsyncGenerator<Pruned> {
   const chains = new Map(inventory.chains.map((chain) => [chain.manifest.name, chain]));
   const refusals: StoreError[] = [];
-  const verdicts =
+  const decisions =
     options.selection === undefined
       ? judgeBackups(inventory, options, latest)
       : judgeSelected(inventory, options, options.selection);
-  const numbers = numbersToRecord(inventory, options.isDryRun ? [] : verdicts);
+  const numbers = numbersToRecord(inventory, options.isDryRun ? [] : decisions);
   const areNumbersRecorded = (await recordNumbers(store, numbers)) === undefined;
   try {
-    for (const verdict of verdicts) {
+    for (const decision of decisions) {
       options.signal?.throwIfAborted();
-      const chain = chains.get(verdict.name);
+      const chain = chains.get(decision.name);
       const lacksWindow = chain?.stored.length !== 0 && !chain?.windowMillis;
-      const pruned = { ...verdict, lacksWindow };
+      const pruned = { ...decision, lacksWindow };
       try {
-        if (!options.isDryRun) await carryOut(store, inventory, verdict, chain?.manifest);
+        if (!options.isDryRun) await carryOut(store, inventory, decision, chain?.manifest);
       } catch (error) {
         if (!isFileRefusal(error)) throw error;
         if (error.refusal === 'locked')
@@ -167,11 +167,11 @@ async function* pruneBackups(
   if (refusals.length > 0) throw refusals[0];
 }
 
-/** Removes the files that a verdict gives up: the whole backup, or only its stored changes. */
+/** Removes the files that a decision gives up: the whole backup, or only its stored changes. */
 async function carryOut(
   store: BackupStore,
   { files }: Inventory,
-  { name, action }: Verdict,
+  { name, action }: Decision,
   manifest: Manifest | undefined,
 ): Promise<void> {
   if (action === 'remove-changes') {

@@ -35,7 +35,7 @@ const RETIRED_NODE_MILLIS = 30 * DAY;
 type Backups = Pick<Inventory, 'entries' | 'chains' | 'orphans' | 'nowMillis' | 'files'>;
 
 /** Whether a backup stays, and why. */
-export interface Verdict {
+export interface Decision {
   readonly name: string;
   readonly action: 'keep' | 'remove' | 'remove-changes';
   readonly reason: string;
@@ -150,7 +150,11 @@ function canReplace({ key_ids: later }: Manifest, { key_ids = [] }: Manifest): b
  * @param made the backup that was just made. Default: the latest sound one. Only backups of the
  *   same cluster as this backup are ever removed
  */
-export function judgeBackups(inventory: Backups, retention: Retention, made?: Manifest): Verdict[] {
+export function judgeBackups(
+  inventory: Backups,
+  retention: Retention,
+  made?: Manifest,
+): Decision[] {
   const { entries, chains, nowMillis } = inventory;
   const latest = made ?? chains.findLast(isSound)?.manifest;
   const own = clusterOf(chains, latest);
@@ -166,16 +170,16 @@ export function judgeBackups(inventory: Backups, retention: Retention, made?: Ma
     protection: protectionOf(own, latest),
   };
   const byName = new Map(chains.map((chain) => [chain.manifest.name, chain]));
-  const verdicts = [
+  const decisions = [
     ...judgeOrphans(inventory, window.isGiven ? window.oldest : undefined),
-    ...entries.map(({ name, manifest }): Verdict => {
+    ...entries.map(({ name, manifest }): Decision => {
       if (manifest instanceof Error) {
         return { name, action: 'keep', reason: `it cannot be judged: ${manifest.message}` };
       }
       return { name, ...judgeChain(byName.get(name) as Chain, reasons) };
     }),
   ];
-  return withoutAmbiguousRemovals(verdicts, retention, nowMillis);
+  return withoutAmbiguousRemovals(decisions, retention, nowMillis);
 }
 
 /** The backups that `backup prune` is limited to: the named ones, or else those with the tags. */
@@ -192,7 +196,7 @@ export function judgeSelected(
   inventory: Inventory,
   retention: Retention,
   { names, tags }: Selection,
-): Verdict[] {
+): Decision[] {
   const { chains, nowMillis } = inventory;
   const isSelected = ({ manifest }: Chain): boolean =>
     names.length > 0 ? names.includes(manifest.name) : tags.some((tag) => hasTag(manifest, tag));
@@ -219,7 +223,7 @@ export function judgeSelected(
     return byRule.get(chain.manifest) ?? protection(chain) ?? checked.get(chain.manifest);
   };
 
-  const verdicts = chains.filter(isSelected).map((chain): Verdict => {
+  const decisions = chains.filter(isSelected).map((chain): Decision => {
     const { name } = chain.manifest;
     if (isClearable(chain, inventory))
       return { name, action: 'remove', reason: 'its file is missing' };
@@ -227,7 +231,7 @@ export function judgeSelected(
     if (reason !== undefined) return { name, action: 'keep', reason };
     return { name, action: 'remove', reason: 'it is selected, and no rule keeps it' };
   });
-  return withoutAmbiguousRemovals(verdicts, retention, nowMillis);
+  return withoutAmbiguousRemovals(decisions, retention, nowMillis);
 }
 
 /**
@@ -245,15 +249,17 @@ export function isClearable(chain: Chain, { chains, files }: Inventory): boolean
  * who has such backups has probably not meant six minutes.
  */
 function withoutAmbiguousRemovals(
-  verdicts: Verdict[],
+  decisions: Decision[],
   { ambiguity }: Retention,
   nowMillis: number,
-): Verdict[] {
-  if (ambiguity === undefined) return verdicts;
+): Decision[] {
+  if (ambiguity === undefined) return decisions;
   const weekAgo = backupName(nowMillis - WEEK);
-  if (!verdicts.some(({ name, action }) => action !== 'keep' && name < weekAgo)) return verdicts;
-  return verdicts.map((verdict) =>
-    verdict.action === 'keep' ? verdict : { ...verdict, action: 'keep', reason: AMBIGUOUS_PERIOD },
+  if (!decisions.some(({ name, action }) => action !== 'keep' && name < weekAgo)) return decisions;
+  return decisions.map((decision) =>
+    decision.action === 'keep'
+      ? decision
+      : { ...decision, action: 'keep', reason: AMBIGUOUS_PERIOD },
   );
 }
 
@@ -305,7 +311,7 @@ interface KeepReasons {
 }
 
 /** Judges one full backup together with the changes that are stored after it. */
-function judgeChain(chain: Chain, reasons: KeepReasons): Omit<Verdict, 'name'> {
+function judgeChain(chain: Chain, reasons: KeepReasons): Omit<Decision, 'name'> {
   const { window, protection, singles } = reasons;
   if (window.chains.has(chain)) {
     return { action: 'keep', reason: `it has states of the last ${window.length}` };
@@ -375,7 +381,7 @@ function protectionOf(
  * they lie within the window, because somebody may bring the full backup back.
  * @param first the oldest backup that the window needs. If it is undefined, all such changes stay
  */
-function judgeOrphans({ entries, orphans }: Backups, first: Chain | undefined): Verdict[] {
+function judgeOrphans({ entries, orphans }: Backups, first: Chain | undefined): Decision[] {
   const lastTimes = new Map(orphans.map(({ backup, untilMillis }) => [backup, untilMillis]));
   for (const { name } of entries) lastTimes.delete(name);
   return [...lastTimes].map(([name, untilMillis]) => ({

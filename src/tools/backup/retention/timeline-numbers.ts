@@ -4,7 +4,7 @@ import { ManifestError } from '../manifest.js';
 import { type Chain, chainOf } from '../segments/chain.js';
 import { type BackupStore, StoreError } from '../store.js';
 import { type StoreTimeline, timelinesOf } from '../timelines.js';
-import type { Verdict } from './retention.js';
+import type { Decision } from './retention.js';
 
 /*
  * Printed commands name a timeline by its number, so that number must never pass to another
@@ -15,11 +15,11 @@ import type { Verdict } from './retention.js';
 /** Timeline numbers, by the name of a backup. */
 type Numbers = ReadonlyMap<string, number>;
 
-/** Returns the numbers that manifests must get before some verdicts are carried out. */
-export function numbersToRecord(inventory: Inventory, verdicts: readonly Verdict[]): Numbers {
+/** Returns the numbers that manifests must get before some decisions are carried out. */
+export function numbersToRecord(inventory: Inventory, decisions: readonly Decision[]): Numbers {
   const toRecord = new Map<string, number>();
   const present = numbersOf(inventory.timelines);
-  const remaining = remainingChains(inventory.chains, verdicts);
+  const remaining = remainingChains(inventory.chains, decisions);
   const isAnyLowered = (): boolean =>
     [...numbersOf(timelinesOf(remaining))].some(([name, now]) => now < (present.get(name) ?? 0));
 
@@ -65,8 +65,8 @@ function numbersOf(timelines: readonly StoreTimeline[]): Numbers {
   );
 }
 
-function remainingChains(chains: readonly Chain[], verdicts: readonly Verdict[]): Chain[] {
-  const actions = new Map(verdicts.map(({ name, action }) => [name, action]));
+function remainingChains(chains: readonly Chain[], decisions: readonly Decision[]): Chain[] {
+  const actions = new Map(decisions.map(({ name, action }) => [name, action]));
   return chains.flatMap((chain) => {
     const action = actions.get(chain.manifest.name);
     if (action === 'remove') return [];

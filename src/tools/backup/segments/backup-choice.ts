@@ -18,6 +18,7 @@ import { keyKindOf, logPositionOf, type Manifest } from '../manifest.js';
 import { restorablePeriod } from '../metrics/backup-metrics.js';
 import { DAY } from '../period.js';
 import { latestTimelineOf } from '../timelines.js';
+import { unbrokenSpans } from '../window.js';
 import { type Chain, chainOf, completeMillis, furthestOf, lastMillis } from './chain.js';
 import { JUMP_MILLIS } from './chain-clock.js';
 import type { FollowerOptions } from './follower-options.js';
@@ -431,12 +432,14 @@ export class BackupChoice {
   }
 
   /** Reports the newest period in which every state of a backup's cluster can be restored. */
-  #noteSpan({ spans }: Inventory, { name, clusterId }: Manifest): void {
-    const own = spans.filter(({ chains }) => chains[0]?.manifest.clusterId === clusterId);
-    this.#options.onRestorable?.(restorablePeriod(own));
-    const span = own.at(-1);
+  #noteSpan(inventory: Inventory, { name, clusterId }: Manifest): void {
+    const span = inventory.spans.findLast(
+      ({ chains }) => chains[0]?.manifest.clusterId === clusterId,
+    );
+    const period = restorablePeriod(span ? unbrokenSpans(inventory, span) : []);
+    this.#options.onRestorable?.(period);
     const isOwn = span?.chains.some(({ manifest }) => manifest.name === name);
-    this.#fromMillis = isOwn ? span?.fromMillis : undefined;
+    this.#fromMillis = isOwn ? period.fromMillis : undefined;
   }
 
   /**

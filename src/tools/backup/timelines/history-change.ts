@@ -1,7 +1,15 @@
 import { counted } from '../../../base/counted.js';
 import type { Manifest } from '../manifest.js';
+import type { Chain } from '../segments/chain.js';
 import type { BackupStore } from '../store.js';
-import { type HistoryChange, openComparisons, type StoreTimeline } from '../timelines.js';
+import {
+  type HistoryChange,
+  historyChanges,
+  openComparisons,
+  type StoreTimeline,
+  timelinesOf,
+} from '../timelines.js';
+import { looksReset } from './reset.js';
 
 /* What follows from a change of history: the backups that retention keeps, and the warnings. */
 
@@ -46,13 +54,39 @@ export function unrecoveredChange(
   changes: readonly HistoryChange[],
   latest: Manifest,
 ): HistoryChange | undefined {
-  return changes.findLast(({ before, after, kind }) => {
+  return sinceRecovery(changes).findLast(({ before, after, kind }) => {
     if (after.name === latest.name) return true;
-    if (after.begun_by === 'restore' || after.begun_by === 'accepted-reset') return false;
     if (after.clusterId !== latest.clusterId) return false;
     if (latest.keys === 0) return before.keys > 0;
     return kind === 'went-back' && isBehind(latest, before);
   });
+}
+
+/**
+ * Returns the changes of history that a reader of the last of some backups should know, oldest
+ * first. There are none once the cluster has recovered.
+ */
+export function alarmingChanges(chains: readonly Chain[]): HistoryChange[] {
+  const latest = chains.at(-1)?.manifest;
+  const changes = sinceRecovery(historyChanges(chains));
+  const last = changes.at(-1);
+  if (latest === undefined || last === undefined) return [];
+  const unrecovered = unrecoveredChange(changes, latest);
+  if (unrecovered !== undefined) return changes.slice(0, changes.indexOf(unrecovered) + 1);
+  const timelines = timelinesOf(chains);
+  const since = chains.slice(chains.findIndex(({ manifest }) => manifest === last.after));
+  const lacksDeletedKeys =
+    last.kind === 'emptied' && since.every(({ manifest }) => manifest.keys < last.before.keys);
+  return lacksDeletedKeys || looksReset(timelines, timelines.at(-1) as StoreTimeline)
+    ? changes
+    : [];
+}
+
+/** Leaves out the changes up to the last accepted reset, or the last verified restore of some keys. */
+function sinceRecovery(changes: readonly HistoryChange[]): HistoryChange[] {
+  const isRecovery = ({ after: { begun_by, keys } }: HistoryChange): boolean =>
+    begun_by === 'accepted-reset' || (begun_by === 'restore' && keys > 0);
+  return changes.slice(changes.findLastIndex(isRecovery) + 1);
 }
 
 function isBehind(latest: Manifest, before: Manifest): boolean {
@@ -63,9 +97,7 @@ function isBehind(latest: Manifest, before: Manifest): boolean {
 export function changeText(store: BackupStore, change: HistoryChange): string {
   const { before, lastRevision, after, kind } = change;
   const what = {
-    'went-back': after.branch
-      ? `the cluster was restored to revision ${after.branch.revision}${after.branch.exact ? '' : ' or a later one'}`
-      : 'the cluster has lost its data or was restored',
+    'went-back': 'the cluster has lost its data or was restored',
     emptied: 'all keys were deleted',
     'other-cluster': after.succeeds?.includes(before.clusterId)
       ? 'the cluster was restored, and has another id'

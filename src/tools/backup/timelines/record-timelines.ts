@@ -1,11 +1,11 @@
 import { amendManifest } from '../catalog.js';
-import { type Inventory, readInventory } from '../inventory.js';
+import { type Inventory, withManifestFields } from '../inventory.js';
 import { type Manifest, ManifestError } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
 import { StoreError } from '../store.js';
 import { earlierTimelines, recordedBranch, type StoreTimeline } from '../timelines.js';
 import { Ancestry } from './ancestry.js';
-import { finishComparisons, withFinishedComparisons } from './continuity.js';
+import { finishComparisons } from './continuity.js';
 import { findReset, judgeStart, type Reset } from './reset.js';
 import type { StoreReading } from './stored-rows.js';
 
@@ -26,13 +26,14 @@ interface RecordOptions extends StoreReading {
 /**
  * Records where timelines begin, and from where they have branched.
  * @param listed the store as its manifests describe it
- * @returns the reset with which the latest timeline began, unless it is accepted
+ * @returns the store with all that was found, also if that could not be written, and the reset with
+ *   which the latest timeline began, unless it is accepted
  * @throws StoreError if the acceptance cannot be recorded
  */
 export async function recordTimelines(
   listed: Inventory,
   options: RecordOptions,
-): Promise<Reset | undefined> {
+): Promise<{ readonly inventory: Inventory; readonly reset: Reset | undefined }> {
   const { store, acceptsReset, all, onNotice } = options;
   const tryAmending = (name: string, fields: Partial<Manifest>): Promise<void> =>
     amendManifest(store, name, fields).catch((error: unknown) => {
@@ -41,24 +42,28 @@ export async function recordTimelines(
     });
   const compared = await finishComparisons(listed, options);
   for (const [name, fields] of compared) await tryAmending(name, fields);
-  const { timelines } =
-    compared.size === 0
-      ? listed
-      : await withFinishedComparisons(await readInventory(store, { index: 'rebuild' }), options);
+  const inventory = withManifestFields(listed, compared);
+  const { timelines } = inventory;
 
   const ancestry = new Ancestry(timelines, options);
   const reset = await findReset(ancestry);
+  const starts = new Map<string, Partial<Manifest>>();
   for (const timeline of all ? timelines : timelines.slice(-1)) {
     const fields = timeline === reset?.emptied ? undefined : await newFields(ancestry, timeline);
-    if (fields !== undefined) await tryAmending(firstBackupOf(timeline), fields);
+    if (fields !== undefined) starts.set(firstBackupOf(timeline), fields);
   }
-  if (!acceptsReset) return reset;
-  if (reset === undefined) onNotice?.('there is no reset to accept');
-  else {
-    await amendManifest(store, firstBackupOf(reset.emptied), { begun_by: 'accepted-reset' });
+  for (const [name, fields] of starts) await tryAmending(name, fields);
+  if (acceptsReset && reset === undefined) onNotice?.('there is no reset to accept');
+  if (acceptsReset && reset !== undefined) {
+    const accepted = { begun_by: 'accepted-reset' } as const;
+    await amendManifest(store, firstBackupOf(reset.emptied), accepted);
+    starts.set(firstBackupOf(reset.emptied), accepted);
     onNotice?.(`accepted that timeline ${reset.emptied.number} began with an empty cluster`);
   }
-  return undefined;
+  return {
+    inventory: withManifestFields(inventory, starts),
+    reset: acceptsReset ? undefined : reset,
+  };
 }
 
 /** Returns what the first manifest of a timeline does not say yet about its start. */

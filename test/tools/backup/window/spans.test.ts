@@ -8,8 +8,8 @@ import { clockWarning, laterOrphan } from '../../../../src/tools/backup/inventor
 import { lengthText, parseLength, without } from '../../../../src/tools/backup/period.js';
 import type { Chain } from '../../../../src/tools/backup/segments/chain.js';
 import { planRecovery } from '../../../../src/tools/backup/segments/recovery-plan.js';
-import { windowProblems } from '../../../../src/tools/backup/spans.js';
 import { historyChanges } from '../../../../src/tools/backup/timelines.js';
+import { windowProblems } from '../../../../src/tools/backup/window.js';
 import { backup, DAY, dayOf, type Listed, listing, nameOf, timeOf } from './listing.js';
 import { MemoryStore } from './memory-store.js';
 
@@ -293,7 +293,7 @@ it.each<[Listed[], number, number, number, string[]]>([
   [[], 5, 0, 1, ['nothing can be restored']],
 ])('a window is judged: %#', (backups, today, window, maxAge, problems) => {
   const demand = { windowMillis: window * DAY, maxAgeMillis: maxAge * DAY };
-  expect(windowProblems(listing(backups, today).spans, demand, timeOf(today))).toEqual(problems);
+  expect(windowProblems(listing(backups, today), demand)).toEqual(problems);
 });
 
 describe('periods', () => {

@@ -1,0 +1,116 @@
+/** A good restore ends the alarms. They go on while states are missing, or the data is lost. */
+
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
+import { DAY } from '../../../src/tools/backup/period.js';
+import { jsonLines, Site } from './site.js';
+
+const WINDOW = 'backup verify STORE --window=14d';
+
+/** Returns a site whose only backup, at revision 5, was made 20 days ago. */
+async function oldSite(isEncrypted = false) {
+  const site = await Site.start(isEncrypted);
+  for (const key of ['/a', '/b', '/c', '/dropped']) await site.member.put(key, 'x');
+  const clock = vi.spyOn(nodeClock, 'wallMillis').mockImplementation(() => Date.now() - 20 * DAY);
+  onTestFinished(() => clock.mockRestore());
+  const old = JSON.parse((await site.backUp('-w=json')).stdout);
+  clock.mockRestore();
+  return { site, old };
+}
+
+async function writeAndBackUp(site: Site): Promise<void> {
+  for (const key of ['/d', '/e']) await site.member.put(key, 'x');
+  await site.backUp();
+}
+
+async function warningsOf(site: Site): Promise<string[]> {
+  const restored = await site.succeed(`backup restore STORE --data-dir=${site.newPath()}`);
+  const listed = await site.succeed(`backup list ${site.store}`);
+  return `${restored.stderr}${listed.stderr}`.match(/the history has changed.*/g) ?? [];
+}
+
+describe.each([
+  ['to an earlier revision', '--rev=4', false],
+  ['for Kubernetes, under a new id', '--for=kubernetes --initial-cluster-token=new', true],
+])('after a restore %s', (_, flags, isEncrypted) => {
+  it('the window and its metric reach back through it', async () => {
+    const { site, old } = await oldSite(isEncrypted);
+    await site.restore(flags);
+    await writeAndBackUp(site);
+    const metrics = site.newPath();
+    const { stdout } = await site.succeed(`${WINDOW} --metrics-file=${metrics}`);
+    const [, from = ''] = /window: met, from (\S+)/.exec(stdout) ?? [];
+    expect(Date.parse(from)).toBe(Date.parse(old.startedAt) + old.durationMillis);
+    expect(stdout).toContain(`Nothing was backed up from ${from} to `);
+    const [, seconds] = /^\w+restorable_from\w+ (\S+)/m.exec(await readFile(metrics, 'utf8')) ?? [];
+    expect(Number(seconds)).toBeCloseTo(Date.parse(from) / 1000, -1);
+    expect(jsonLines((await site.succeed(`${WINDOW} -w=json`)).stdout).at(-1).window).toMatchObject(
+      { met: true, timeline: 2, earlier_spans: [{ timeline: 1, to_revision: 5 }] },
+    );
+    expect((await site.restore(`--time=${from}`)).exitCode).toBe(0);
+    expect(await site.keys()).toHaveProperty('/dropped');
+  });
+
+  it('the window is not met if a backup before it is damaged', async () => {
+    const { site, old } = await oldSite(isEncrypted);
+    await site.restore(flags);
+    await writeAndBackUp(site);
+    await writeFile(join(site.store, old.file.name), Buffer.alloc(old.file.bytes));
+    const stdout = expect.stringContaining('window: not met');
+    expect(await site.run(WINDOW)).toMatchObject({ stdout, exitCode: 1 });
+  });
+
+  it('the window is not met if the first states after it were compacted', async () => {
+    const { site } = await oldSite(isEncrypted);
+    await site.restore(flags);
+    for (const value of ['1', '2']) await site.member.put('/a', value);
+    await site.member.client.kv.compact({ revision: await site.revision(), physical: true });
+    await site.backUp();
+    const stdout = expect.stringContaining('window: not met');
+    expect(await site.run(WINDOW)).toMatchObject({ stdout, exitCode: 1 });
+  });
+
+  it('no command points at the abandoned data once it is verified', async () => {
+    const { site } = await oldSite(isEncrypted);
+    await site.restore(flags);
+    await writeAndBackUp(site);
+    expect(await warningsOf(site)).toHaveLength(2);
+    await site.succeed('backup verify STORE');
+    expect(await warningsOf(site)).toEqual([]);
+  });
+});
+
+it('without a verification, the warnings end with the second backup', async () => {
+  const { site } = await oldSite();
+  await site.restore('--for=kubernetes');
+  await writeAndBackUp(site);
+  await writeAndBackUp(site);
+  expect(await warningsOf(site)).toEqual([]);
+});
+
+it('the alarms of a cluster that came back empty last until it is restored', async () => {
+  const { site, old } = await oldSite();
+  await site.replaceBy();
+  for (let left = 3; left > 0; left--) await writeAndBackUp(site);
+  expect((await site.run(WINDOW)).stdout).toContain('window: not met');
+  for (const line of ['get /d --from=STORE', `backup list ${site.store}`])
+    expect((await site.succeed(line)).stderr, line).toContain(old.file.name);
+  await site.restore('--timeline=1 --rev=4');
+  await site.backUp();
+  await site.succeed(WINDOW);
+  expect((await site.backUp()).stderr).toBe('');
+  expect(await warningsOf(site)).toEqual([]);
+});
+
+it('the warning of deleted keys lasts until as many are back', async () => {
+  const { site } = await oldSite();
+  await site.member.client.kv.deleteRange({ key: '/', rangeEnd: '0' });
+  await site.backUp();
+  await writeAndBackUp(site);
+  expect(await warningsOf(site)).toHaveLength(2);
+  for (const key of ['/a', '/b']) await site.member.put(key, 'x');
+  await site.backUp();
+  expect(await warningsOf(site)).toEqual([]);
+});
