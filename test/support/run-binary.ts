@@ -11,6 +11,7 @@ export interface RunResult {
 
 export interface RunOptions {
   readonly stdin?: string | Buffer;
+  readonly cwd?: string;
   /** Environment variables in addition to PATH. */
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -30,6 +31,7 @@ export function startBinary(
   options: RunOptions = {},
 ): Running {
   const child = spawn(process.execPath, [binaryPath(program), ...argv], {
+    cwd: options.cwd,
     env: { PATH: process.env.PATH ?? '', ...options.environment },
   });
   let printed = Buffer.alloc(0);

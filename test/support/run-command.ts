@@ -74,11 +74,15 @@ export async function runCommand(
   return { ...output, exitCode };
 }
 
-/** Runs a whole command line in this process, with no terminal. */
+/** Runs a whole command line in this process, by default with no terminal. */
 export async function runLine(
   program: ProgramName,
   argv: readonly string[],
-  { stdin = '', environment = {} }: Pick<CommandOptions, 'stdin' | 'environment'> = {},
+  {
+    stdin = '',
+    environment = {},
+    outIsTerminal = false,
+  }: Pick<CommandOptions, 'stdin' | 'environment' | 'outIsTerminal'> = {},
 ): Promise<{ stdout: Buffer; stderr: Buffer; exitCode: number }> {
   const stdout: Buffer[] = [];
   const stderr: Buffer[] = [];
@@ -86,6 +90,7 @@ export async function runLine(
     environment,
     stdin: Readable.from(stdin.length === 0 ? [] : [stdin], { objectMode: false }),
     errorIsTerminal: false,
+    outIsTerminal,
     out: (content) => void stdout.push(Buffer.from(content)),
     error: (content) => void stderr.push(Buffer.from(content)),
   });

@@ -1,6 +1,7 @@
 import { CommandFailure, ExitCode, HelpRequested, toolFailure } from '../../exit.js';
 import { type FoundCommand, UnknownCommandError } from '../args/command-tree.js';
 import { ParseError } from '../args/flag-set.js';
+import { firstScreen } from '../catalog/first-screen.js';
 import type { ManifestCommands } from '../catalog/manifest.js';
 import { textWidth } from '../catalog/wrap.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -21,6 +22,10 @@ export async function reportOwn(
   known: { readonly commands: ManifestCommands },
   terminal: Terminal,
 ): Promise<number> {
+  if (thrown instanceof HelpRequested && argv.length === 0 && terminal.outIsTerminal) {
+    terminal.out(firstScreen(textWidth(terminal)));
+    return ExitCode.Success;
+  }
   if (thrown instanceof HelpRequested && found !== undefined) {
     const { ownHelpPage } = await import('../catalog/own-help.js');
     terminal.out(await ownHelpPage(found, known.commands, textWidth(terminal)));
