@@ -482,7 +482,7 @@ function explain(error: RpcError, peer: string, { deadlineMillis }: CallContext)
     {
       endpoint: peer,
       layer: 'deadline',
-      problem: 'the server took the request but did not answer in time',
+      problem: 'the server accepted the request but did not answer in time',
       hint: 'does the cluster have a leader and a quorum?',
     },
   ]);

@@ -90,7 +90,7 @@ export interface PutOptions extends CallOptions {
 const LEADER_QUESTION_MILLIS = 1_000;
 const NO_LEADER = {
   problem: 'the cluster has no leader',
-  hint: 'are most of its members running, and do they reach each other?',
+  hint: 'are most of its members running, and can they reach each other?',
 };
 
 const DEFAULT_DIAL_TIMEOUT_MILLIS = 5_000;

@@ -110,7 +110,7 @@ export async function chooseCluster(options: ClusterChoiceOptions): Promise<Clus
   const clusters = groupByCluster(views);
   const [chosen = [], ...others] = clusters;
   if (others.length > 0 && countMembers(others[0]) === countMembers(chosen)) {
-    const message = `the endpoints serve ${clusters.length} different clusters, and none has more of them: ${clusters.map(clusterText).join('; ')}`;
+    const message = `the endpoints serve ${clusters.length} different clusters, and there is a tie between them: ${clusters.map(clusterText).join('; ')}`;
     const hint =
       'name only the endpoints of the right cluster; "etcdkit doctor" with all of them compares the members';
     throw new ToolError('failed', message, { hint });

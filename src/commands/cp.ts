@@ -21,7 +21,7 @@ const FLAGS = {
 export default class Cp extends SourceCommand<typeof FLAGS> {
   static override summary = 'Copies a key, or all keys with a prefix';
   static override description =
-    'The copies get the values and leases of the originals. A key that is copied to a name that ends with "/" keeps its last part. With --from or --to, the new name may be left out. If a new name is taken by another value, nothing is written. It can be repeated after an interruption. The exit code is 7 if another client changed a copy meanwhile, or the target lacks a lease.';
+    'The copies get the values and leases of the originals. A key that is copied to a name that ends with "/" keeps its last part. With --from or --to, the new name may be left out. If a target key exists with a different value, nothing is written. If the command is interrupted, you can run it again. The exit code is 7 if another client changed a copy meanwhile, or the target lacks a lease.';
   static override knownAs = [
     'copy|duplicate KEY NEW_KEY',
     'cp|copy FOLDER NEW_FOLDER -r|-R|--recursive => FOLDER NEW_FOLDER --prefix',
@@ -32,7 +32,7 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
   static override examples = [
     '<%= config.bin %> cp /app/ /app-test/ --prefix',
     '# To another cluster\n<%= config.bin %> cp /app/ --prefix --to context:staging',
-    '# Old values, beside the present ones\n<%= config.bin %> cp /app/ /app-old/ --prefix --from backup.db',
+    '# Old values, next to the current ones\n<%= config.bin %> cp /app/ /app-old/ --prefix --from backup.db',
   ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];

@@ -17,7 +17,7 @@ import { deleteMovedKeys } from '../tools/cluster/moving/delete-moved.js';
 export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
   static override summary = 'Deletes migrated keys from the source cluster after a promotion';
   static override description =
-    'Give it the endpoints of the promoted cluster, whose members must still run with --follow. It counts the keys and, with --yes or after confirmation on a terminal, deletes them in batches. It refuses if one of them was written at the source after the promotion, or if the source may have been restored. It can be repeated after an interruption.';
+    'Give it the endpoints of the promoted cluster, whose members must still run with --follow. It counts the keys and, with --yes or after confirmation on a terminal, deletes them in batches. It refuses if one of them was written at the source after the promotion, or if the source may have been restored. If the command is interrupted, you can run it again.';
   static override formats = ['simple', 'json'] as const;
   static override usage = 'delete-moved';
   static override changesCluster = true;

@@ -79,7 +79,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
   static override examples = [
     '<%= config.bin %> diff /app/ --prefix --since 10m',
     '# What changed since revision 1200\n<%= config.bin %> diff /app/ --prefix --rev 1200',
-    '# What a backup has that the cluster has not\n<%= config.bin %> diff --from backup.db --summary',
+    '# How the cluster differs from a backup\n<%= config.bin %> diff --from backup.db --summary',
     '# Kubernetes objects\n<%= config.bin %> diff --from backup.db --namespace shop --kind deploy,svc',
     '<%= config.bin %> diff -n shop deployment/web --since 1h',
   ];

@@ -48,7 +48,7 @@ type Values = FlagValues<typeof FLAGS>;
 export default class Grep extends SourceCommand<typeof FLAGS> {
   static override summary = 'Searches keys and values for a pattern';
   static override description =
-    'Prints each key that matches a regular expression of JavaScript, and each matching line of a value as "KEY: LINE", at most 20 for a value. A Kubernetes object is searched as one line for each field, such as "spec.replicas: 3". Reads the cluster, or the sources of --from. With --history, a version is printed as KEY@REVISION, and all backups of a directory or bucket are read. Exits like grep: 0 if something matches, 1 if nothing does, 2 after an error.';
+    'Prints each key that matches a JavaScript regular expression, and each matching line of a value as "KEY: LINE", at most 20 for a value. A Kubernetes object is searched as one line for each field, such as "spec.replicas: 3". Reads the cluster, or the sources of --from. With --history, a version is printed as KEY@REVISION, and all backups of a directory or bucket are read. Exits like grep: 0 if something matches, 1 if nothing does, 2 after an error.';
   static override knownAs = [
     'find|search|rg|locate',
     'grep TEXT -r|-R|--recursive [-n] => TEXT',
@@ -73,7 +73,7 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
       throw badArguments('grep needs a pattern and an optional source');
     }
     if (flags['keys-only'] && flags['values-only']) {
-      throw badArguments('--keys-only and --values-only exclude each other');
+      throw badArguments('--keys-only and --values-only are mutually exclusive');
     }
     const names = sourceNames(flags.from, name);
     const count = await this.#search(pattern, names, keys, flags).catch((error: unknown) => {
@@ -93,7 +93,7 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
     const format = this.requireFormat();
     const selection = selectionOf(flags);
     if (selection !== undefined && key !== '') {
-      throw badArguments('a selection of Kubernetes objects excludes --prefix');
+      throw badArguments('a selection of Kubernetes objects cannot be used with --prefix');
     }
     const range = selection
       ? selectionScope(selection)

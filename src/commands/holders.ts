@@ -26,14 +26,14 @@ const FLAGS = {
   ...LISTING_FLAGS,
   ...LOG_FLAGS,
   ...PROVIDER_CONFIG_FLAG,
-  rev: { ...LISTING_FLAGS.rev, description: 'show the holders and waiters of this revision' },
+  rev: { ...LISTING_FLAGS.rev, description: 'show the holders and waiters at this revision' },
 };
 
 /** `holders`, which only etcdkit has: shows who holds and who waits for locks and elections. */
 export default class Holders extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows who holds a lock or leads an election, and who waits';
   static override description =
-    'Finds the keys of locks and elections, which are named NAME/LEASE, and lists each holder, followed by the waiters in their order. The oldest key below NAME/ holds the name, even if it is no lock; such a key is named. Services that register under their lease look the same. Also listed are keys with a lease whose names end with leader, lock, master or primary, and the Lease objects of Kubernetes, except those of nodes. "lease revoke" takes a lock from a holder that hangs.';
+    'Finds the keys of locks and elections, which are named NAME/LEASE, and lists each holder, followed by the waiters in their order. The oldest key below NAME/ holds the name, even if it is not a lock; such a key is pointed out. Services that register under their lease look the same. Also listed are keys with a lease whose names end with leader, lock, master or primary, and the Lease objects of Kubernetes, except those of nodes. "lease revoke" takes a lock from a holder that hangs.';
   static override knownAs = ['locks|lockers|who|leaders', 'list locks'];
   static override formats = ['simple', 'json', 'jsonl'] as const;
   static override usage = 'holders [options] [prefix]';
@@ -83,7 +83,7 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
         await this.write(holdersTable(participants));
       } else if (found.encrypted === 0) {
         const which = typed === '' ? '' : ` whose name begins with ${shownKey(prefix)}`;
-        terminal.error(`no lock is held, and no election is led${which}\n`);
+        terminal.error(`found no active lock or election${which}\n`);
         terminal.error(misplacedSourceHint('holders', positionals));
       }
       for (const note of holdersNotes(found)) terminal.error(`${note}\n`);

@@ -34,9 +34,9 @@ type Input = ParsedArguments<typeof FLAGS>;
 
 /** `import`, which only etcdkit has: writes keys from a file. */
 export default class Import extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Writes keys from a file of JSON, YAML or CSV';
+  static override summary = 'Imports keys from a JSON, YAML or CSV file';
   static override description =
-    'Writes the keys of a file that "get" (-w json, jsonl, yaml or csv), "del --save-to", "diff -w jsonl" or "consul kv export" has written, or of a plain map of keys to values in JSON or YAML. Numbers are stored as they are written. A key that exists keeps its value, unless --overwrite or --same-cluster is set. Nothing is written if the file is incomplete or ambiguous. It can be repeated after an interruption. "-" reads from stdin.';
+    'Writes the keys of a file that "get" (-w json, jsonl, yaml or csv), "del --save-to", "diff -w jsonl" or "consul kv export" has written, or of a plain map of keys to values in JSON or YAML. Numbers are stored as they are written. A key that exists keeps its value, unless --overwrite or --same-cluster is set. Nothing is written if the file is incomplete or ambiguous. If the command is interrupted, you can run it again. "-" reads from stdin.';
   static override knownAs = [
     'load|seed FILE',
     'apply|replace FILE => FILE --overwrite',

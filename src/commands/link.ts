@@ -19,7 +19,7 @@ const FLAGS = {
   dir: valueFlag(
     'string',
     '',
-    'directory in which to create the links (default: the one of etcdkit)',
+    'directory in which to create the links (default: the one that contains etcdkit)',
   ),
   force: boolFlag('replace other programs of the same name'),
   remove: boolFlag('remove the links'),
@@ -78,6 +78,6 @@ function namesOf(words: readonly string[]): readonly DropInName[] {
     const name = DROP_IN_NAMES.find((known) => known === word);
     if (name !== undefined) return name;
     const known = DROP_IN_NAMES.join(', ');
-    throw badArguments(`unknown name ${word}; there are ${known}`);
+    throw badArguments(`unknown name ${word}; valid names: ${known}`);
   });
 }

@@ -33,7 +33,7 @@ const FLAGS = {
 export default class Ls extends SourceCommand<typeof FLAGS> {
   static override summary = 'Lists one level of keys, with their counts and sizes';
   static override description =
-    'Lists the keys that begin with a prefix, and adds up those that are equal up to the next separator. Reads the cluster, or the sources of --from. Numbers of keys are exact. A cluster tells sizes only by sending the values, so above 20,000 keys or 32 MB the size of a directory is estimated from its first keys, and marked with "~".';
+    'Lists the keys that begin with a prefix, grouped by the part up to the next separator. Reads the cluster, or the sources of --from. Key counts are exact. To measure sizes in a cluster, the values must be fetched, so above 20,000 keys or 32 MB the size of a directory is estimated from its first keys, and marked with "~".';
   static override knownAs = [
     'list|dir|ll',
     'mkdir|setdir|updatedir|cd KEY => KEY # There are no directories: a key may have any name, and "ls" groups keys by "/"',

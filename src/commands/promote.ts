@@ -12,13 +12,13 @@ import { GrpcCode, RpcError } from '../protocol/proto/errors.js';
 import { FOLLOW_METHODS, MAX_QUIET_MILLIS } from '../protocol/proto/follow-methods.js';
 import type { PromoteResponse } from '../protocol/proto/gen/etcdkitpb/follow.js';
 
-const OUTCOME_UNKNOWN = 'Repeat the command. It says so if the cluster is promoted already.\n';
+const OUTCOME_UNKNOWN = 'Repeat the command. It reports whether the cluster is already promoted.\n';
 
 const FLAGS = {
   'quiet-time': valueFlag(
     'duration',
     '10s',
-    'how long no other client may have written the keys at the source',
+    'require this much time without writes by other clients to the keys at the source',
   ),
   'source-is-lost': boolFlag(
     'fail over from an unreachable source, and bump the revision so that clients relist',

@@ -21,7 +21,7 @@ import { requireNoBackups } from '../tools/sources/open/source-kind.js';
 import { ALL_KEYS, prefixRange } from '../tools/sources/source.js';
 
 const FLAGS = {
-  interval: valueFlag('duration', '2s', 'time between two readings of a cluster'),
+  interval: valueFlag('duration', '2s', 'refresh interval for a cluster'),
   prefix: prefixFlag('start with the keys that begin with the given one'),
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   ...DECODE_FLAGS,
@@ -35,7 +35,7 @@ const MIN_INTERVAL_MILLIS = 500;
 export default class Top extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows the members of a cluster, their load, and the keys';
   static override description =
-    'Shows members, rates, latencies, sizes and the busiest prefixes, and lets you drill down to the clients, and to the keys with their values and history. With --from a snapshot, a backup, a database file, a data directory or a WAL, it shows the keys of that source. If the output is not a terminal, prints the state once.';
+    'Shows members, rates, latencies, sizes and the busiest prefixes, and lets you drill down to the clients, and to the keys with their values and history. If --from names a snapshot, a backup, a database file, a data directory or a WAL, it shows the keys of that source. If the output is not a terminal, prints the state once.';
   static override knownAs = ['htop|stats|dashboard|tui|slowlog|latency'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'top [options] [key]';
@@ -125,5 +125,5 @@ async function requireKeys(session: Session, prefix: string): Promise<void> {
   const request = { ...prefixRange(argumentBytes(prefix)), countOnly: true, serializable: true };
   const { count } = await (await session.client()).kv.range(request, session.deadline());
   if (count > 0) return;
-  throw new CommandFailure(ExitCode.Io, `${prefix} is no directory, and no key begins with it`);
+  throw new CommandFailure(ExitCode.Io, `${prefix} is not a directory, and no key begins with it`);
 }

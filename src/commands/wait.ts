@@ -22,7 +22,11 @@ const FLAGS = {
   value: valueFlag('string', '', 'wait until the key has exactly this value'),
   prefix: boolFlag('wait for any key with this prefix; with --gone, until there is none'),
   ...FROM_CLUSTER_FLAG,
-  timeout: valueFlag('duration', '1m0s', 'give up after this time with the code 124; 0 tests once'),
+  timeout: valueFlag(
+    'duration',
+    '1m0s',
+    'give up after this time with exit code 124; 0 checks once',
+  ),
 };
 
 type Input = ParsedArguments<typeof FLAGS>;
@@ -31,7 +35,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Wait extends ClientCommand<typeof FLAGS> {
   static override summary = 'Waits for a healthy cluster, or for a key or its value';
   static override description =
-    'Waits until a key exists, is gone or has a value, or with --healthy until the cluster is healthy. It keeps trying while the cluster cannot be reached, but ends at once if the login or a permission is refused. It prints nothing if the condition holds, and otherwise the last reason why it did not.';
+    'Waits until a key exists, is gone or has a value, or with --healthy until the cluster is healthy. It keeps trying while the cluster cannot be reached, but exits immediately if the login or a permission is refused. It prints nothing if the condition holds, and otherwise the last reason why it did not.';
   static override knownAs = ['await|wait-for|ready', 'wait|await --for=CONDITION => --healthy'];
   static override usage = 'wait [options] [key]';
   static override examples = [

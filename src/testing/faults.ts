@@ -69,7 +69,7 @@ const FAULTS = {
   },
   disconnect: {
     parameters: ['[MEMBER]'],
-    effect: 'the connections of clients are closed; new ones work',
+    effect: 'client connections are closed; new ones work',
     make({ members }) {
       requireOwnSockets(members);
       for (const { clients } of members) clients.close();
@@ -77,12 +77,12 @@ const FAULTS = {
   },
   blackhole: {
     parameters: ['[MEMBER]'],
-    effect: 'open and new connections of clients are silent',
+    effect: 'open and new client connections are silent',
     make: ({ members }) => silence(members, 'all'),
   },
   'half-open': {
     parameters: ['[MEMBER]'],
-    effect: 'open connections of clients are silent; new ones work',
+    effect: 'open client connections are silent; new ones work',
     make: ({ members }) => silence(members, 'open'),
   },
   'drop-reply': {

@@ -86,6 +86,6 @@ describe('a range of revisions', () => {
 
   it('is refused if it is empty or given twice', () => {
     expect(() => range('--start-rev=5', '--end-rev=3')).toThrow('must not be below');
-    expect(() => range('--rev=5', '--end-rev=7')).toThrow('--rev excludes');
+    expect(() => range('--rev=5', '--end-rev=7')).toThrow('--rev cannot be used with');
   });
 });

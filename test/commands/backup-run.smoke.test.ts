@@ -165,11 +165,11 @@ describe('a backup that fails', () => {
     for (const to of [directory, '-']) {
       const { stderr, exitCode } = await runCommand(BackupRun, [...flags, `--to=${to}`]);
       expect(stderr).toContain(`cannot back up ${guarded.endpoint}: etcdserver: permission denied`);
-      expect(stderr).toContain('only a user with the role root');
+      expect(stderr).toContain('only a user with the root role');
       expect(exitCode).toBe(2);
     }
     const saved = await runCommand(SnapshotSave, [...flags, join(directory, 'a.db')]);
-    expect(saved.stderr).toContain('permission denied\nonly a user with the role root');
+    expect(saved.stderr).toContain('permission denied\nonly a user with the root role');
     expect(saved.exitCode).toBe(5);
     expect(await readdir(directory)).toEqual([]);
   });

@@ -210,7 +210,7 @@ describe('conformance', () => {
     await server.close();
     expect(exitCode).toBe(1);
     expect(stderr).toContain('context deadline exceeded');
-    expect(stderr).toContain('the server took the request but did not answer in time');
+    expect(stderr).toContain('the server accepted the request but did not answer in time');
   });
 
   it.each([

@@ -37,7 +37,7 @@ it.each([
   ];
   const { exitCode, stderr } = await runBinary('etcdctl', argv);
   expect(stderr).toContain(
-    `${leaderless.endpoint}: the cluster has no leader (are most of its members running, and do they reach each other?)\n`,
+    `${leaderless.endpoint}: the cluster has no leader (are most of its members running, and can they reach each other?)\n`,
   );
   expect(exitCode).toBe(code);
 });

@@ -98,7 +98,7 @@ it("joins a bundle's pages by member, beside its logs and without other programs
     ]);
     expect([logs?.length, logIntake?.skippedFiles]).toEqual([1, 2]);
   }
-  expect((await doctor([join(directory, 'api')])).stderr).toContain('no server log of etcd');
+  expect((await doctor([join(directory, 'api')])).stderr).toContain('no etcd server log');
 });
 
 it('does not add up the members in a page of a federation', async () => {

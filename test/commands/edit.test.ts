@@ -53,7 +53,7 @@ describe('edit', () => {
 
   it.each([
     ['fails', 'f() { echo typed > "$1"; return 3; }; f', 'exit status 3', 'typed\n'],
-    ['leaves invalid JSON', 'echo {typed >', 'was JSON', '{typed\n'],
+    ['leaves invalid JSON', 'echo {typed >', 'no longer valid JSON', '{typed\n'],
     ['leaves invalid UTF-8', "printf 'a\\377' >", 'not UTF-8', 'a\ufffd'],
     ['leaves nothing', ': >', 'the file is empty', undefined],
   ])('writes nothing and keeps the text if the editor %s', async (_, editor, message, kept) => {

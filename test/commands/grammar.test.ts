@@ -96,8 +96,8 @@ describe('what a user guesses from another command', () => {
     for (const [line, shown, code] of [
       [`${history} --rev 4..3`, 'a range such as', 128],
       [`${history} --rev ..0`, 'above 0', 128],
-      [`${history} --rev 3..4 --start-rev 2`, 'exclude', 128],
-      [`${history} --rev 3..4 --since 1h`, 'exclude', 128],
+      [`${history} --rev 3..4 --start-rev 2`, 'mutually exclusive', 128],
+      [`${history} --rev 3..4 --since 1h`, 'mutually exclusive', 128],
       ['diff --rev 3..4', '--rev FIRST --to SECOND', 1],
       ['diff --rev 3 --to 4', '+blue', 1],
       ['top /neither/keys/nor/files/', '/neither/keys/nor/files', 6],

@@ -191,7 +191,9 @@ it('updates that depend on a revision go on behind lost entries', async () => {
 it('a member of a cluster is first pointed to its peers', async () => {
   const { data, truth, to } = await member(ETCD ?? 'etcdkit', 'cluster');
   const { stdout, exitCode } = await runCommand(Salvage, [data, '--to', to]);
-  expect(stdout).toMatch(/^This member is in a cluster with m[12], m[12]\. .*replace this member/);
+  expect(stdout).toMatch(
+    /^This member is in a cluster with m[12] and m[12]\. .*replace this member/,
+  );
   expect([exitCode, await keysIn(to)]).toEqual([7, truth]);
   const { stdout: verdict } = await runCommand(Doctor, [to]);
   expect(verdict).toMatch(/^No problem found in .* such as those for TLS\.\n/);

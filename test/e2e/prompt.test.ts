@@ -38,7 +38,7 @@ describe.skipIf(!hasTmux)('in a terminal', () => {
     for (const key of keys) await etcd.client.delete(key);
     const { tmux } = await start(`${line} --endpoints=${etcd.endpoint}`);
     if (line === 'batch') {
-      await tmux.until(thenPrompt('Ctrl-D ends.'));
+      await tmux.until(thenPrompt('Ctrl-D exits.'));
       await tmux.press('undelete /app/3', 'Enter');
     }
     await tmux.until(/Include that\? \[y\/N\]\s*$/);
@@ -51,7 +51,7 @@ describe.skipIf(!hasTmux)('in a terminal', () => {
     const etcd = await server([CHEAP_HASHES]);
     await etcd.change('app/first key=one', 'app/second=two');
     const { tmux, directory, expectEnd } = await start(`batch --endpoints=${etcd.endpoint}`);
-    await tmux.until(thenPrompt('Ctrl-D ends.'));
+    await tmux.until(thenPrompt('Ctrl-D exits.'));
     await tmux.press('hist', 'Tab');
     await tmux.until(/> history\s*$/);
     await tmux.press('C-c', 'get app/f');
@@ -96,7 +96,7 @@ describe.skipIf(!hasTmux)('in a terminal', () => {
     const stalled = await startRelay(etcd.endpoint, { fault: 'stall', afterBytes: 1 });
     onTestFinished(() => stalled.close());
     const { tmux, expectEnd } = await start(`batch --keep-going --endpoints=${etcd.endpoint}`);
-    await tmux.until(thenPrompt('Ctrl-D ends.'));
+    await tmux.until(thenPrompt('Ctrl-D exits.'));
     for (const [line, shown] of [
       ['wait b --timeout 5m\rdel a', /working, \d+ s\s*$/],
       [`ls --endpoints=${stalled.endpoint}`, /working, \d+ s\s*$/],

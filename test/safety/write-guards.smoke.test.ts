@@ -288,7 +288,7 @@ describe('make-mirror', () => {
     await from.change('a/1=1');
     interfere('before', 'a/1', () => to.change('mirror=precious'));
     expectRefusal(await makeMirror(from, to, ...ONCE), 'was changed');
-    expectRefusal(await makeMirror(from, to, ...ONCE), 'is no checkpoint');
+    expectRefusal(await makeMirror(from, to, ...ONCE), 'is not a checkpoint');
     expect(await to.contents('')).toEqual(['mirror=precious']);
   });
 });

@@ -9,12 +9,12 @@ const MAX_DAYS = 36_500;
 /** The flags of the commands that issue certificates. */
 export const ISSUING_FLAGS = {
   days: valueFlag('int', '365', 'days for which the certificates are valid'),
-  'authority-cert': valueFlag('string', '', 'certificate of an existing authority that signs'),
+  'authority-cert': valueFlag('string', '', 'certificate of an existing CA to sign with'),
   'authority-key': valueFlag('string', '', 'private key of --authority-cert'),
   'peer-authority-cert': valueFlag(
     'string',
     '',
-    'certificate of an existing authority that signs only the certificates for peers',
+    'certificate of an existing CA to sign only the peer certificates with',
   ),
   'peer-authority-key': valueFlag('string', '', 'private key of --peer-authority-cert'),
 };

@@ -8,7 +8,7 @@ export const TRACKING_FLAGS = {
   checkpoint: valueFlag(
     'string',
     '',
-    'key in the destination that records how far the mirror has come, so that it can resume',
+    "key in the destination that records the mirror's progress, so that it can resume",
     { mayBeEmpty: false },
   ),
   'with-leases': boolFlag('copy the leases of the keys, and renew them while the source has them'),
@@ -36,7 +36,7 @@ export function checkTrackingFlags(
 ): void {
   if (given.has('rev')) {
     throw badArguments(
-      '--rev excludes --checkpoint, --with-leases, --delete-extra, --once and --verify',
+      '--rev cannot be used with --checkpoint, --with-leases, --delete-extra, --once or --verify',
       {
         hint: 'leave it out: with these flags, keys that the destination has are not written again',
       },

@@ -5,6 +5,6 @@ import { CommandFailure } from '../exit.js';
 export function withSnapshotHint(failure: CommandFailure): CommandFailure {
   const { exitCode, message, cause } = failure;
   if (!isEtcdError(cause, 'PermissionDenied') && !isEtcdError(cause, 'UserEmpty')) return failure;
-  const hint = 'only a user with the role root may take a snapshot: name one with --user or --cert';
+  const hint = 'only a user with the root role may take a snapshot: name one with --user or --cert';
   return new CommandFailure(exitCode, message, { cause, hint });
 }

@@ -17,7 +17,7 @@ export async function readEncryptionConfig(path: string): Promise<DecryptionKeys
     return parseEncryptionConfig(config);
   } catch (error) {
     if (!(error instanceof EncryptionConfigError)) throw error;
-    const message = `${path} is no valid EncryptionConfiguration: ${error.message}`;
+    const message = `${path} is not a valid EncryptionConfiguration: ${error.message}`;
     throw new CommandFailure(ExitCode.Error, message, { cause: error });
   }
 }

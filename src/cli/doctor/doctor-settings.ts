@@ -53,7 +53,7 @@ export async function readNamedSettings(
   };
   for (const file of settings) {
     if (await read(file)) continue;
-    const message = `${file} has no settings of etcd`;
+    const message = `${file} contains no etcd settings`;
     result.unread.push(
       new CommandFailure(ExitCode.BadArguments, message, { hint: KINDS_OF_FILES }),
     );

@@ -10,7 +10,7 @@ export function prometheusFlags(mayBeEmpty = false) {
   return {
     prometheus: flag('URL of a Prometheus that scrapes the cluster, with its path prefix'),
     'prometheus-selector': flag('labels of the cluster, if Prometheus has several: job="etcd"'),
-    'prometheus-cacert': flag('file with the CA of the certificate of Prometheus'),
+    'prometheus-cacert': flag("file with the CA that signed the Prometheus server's certificate"),
     'prometheus-token-file': flag(
       'file with a bearer token for Prometheus (default: $ETCDKIT_PROMETHEUS_TOKEN)',
     ),

@@ -6,7 +6,7 @@ const LOCAL_PEER = 'http://localhost:2380';
 /** Flags of the commands that create a data directory from a snapshot. */
 export const RESTORE_FLAGS = {
   'data-dir': valueFlag('string', '', 'data directory to create'),
-  'wal-dir': valueFlag('string', '', 'directory for the WAL, if it is to be outside --data-dir'),
+  'wal-dir': valueFlag('string', '', 'directory for the WAL, to keep it outside --data-dir'),
   'initial-cluster': valueFlag(
     'string',
     `default=${LOCAL_PEER}`,
@@ -15,7 +15,7 @@ export const RESTORE_FLAGS = {
   'initial-cluster-token': valueFlag(
     'string',
     'etcd-cluster',
-    'text that sets the new cluster apart from others; the same for all its members',
+    'token that distinguishes the new cluster from others; the same for all its members',
   ),
   'initial-advertise-peer-urls': valueFlag(
     'string',

@@ -92,7 +92,7 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
     await this.#printSimilar();
     if (droppedCount > 0)
       terminal.error(
-        `Warning: ${droppedCount} earlier actions are not listed; --until shows them\n`,
+        `Warning: ${counted(droppedCount, 'earlier action is', 'earlier actions are')} not listed; --until shows them\n`,
       );
     if (format === undefined)
       await writeOutput(terminal, this.#restoreLines(result.summary.restores, Infinity));

@@ -101,7 +101,7 @@ export function historyArguments(input: HistoryInput): HistoryArguments {
   const { selection, positionals } = withNamedObject(selectionOf(flags), input.positionals);
   const other = ['summary', 'fields', 'all'] as const;
   if (flags.actions && other.some((name) => flags[name]))
-    throw badArguments('--actions excludes --summary, --fields and --all');
+    throw badArguments('--actions cannot be used with --summary, --fields or --all');
   requireAtMostOne(
     given,
     ['since', 'start-rev'],
@@ -233,5 +233,5 @@ function sourceAndStart(
   );
   if (start === 0n || start === revision) return { names, first: Number(revision) };
   const hint = `for a source whose name is a number, write ./${revision}`;
-  throw badArguments(`two first revisions are given: ${revision} and ${start}`, { hint });
+  throw badArguments(`two start revisions are given: ${revision} and ${start}`, { hint });
 }

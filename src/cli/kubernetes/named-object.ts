@@ -28,7 +28,7 @@ export function withNamedObject(
   if (!selection?.namespaces.length || !kind || !name || isPrefix || existsSync(first))
     return { selection, positionals };
   if (selection.kinds.length + selection.names.length > 0)
-    throw badArguments(`${kind}/NAME excludes --kind and --name`);
+    throw badArguments(`${kind}/NAME cannot be used with --kind or --name`);
   // As in kubectl, the namespace does not matter to an object that has none.
   const namespaces = isClusterWide(new KindName(kind).builtIn) ? [] : selection.namespaces;
   return {

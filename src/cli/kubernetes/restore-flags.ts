@@ -23,7 +23,7 @@ export const OBJECT_RESTORE_FLAGS = {
   settle: valueFlag(
     'duration',
     '2s',
-    'time that Kubernetes gets after each step of a restore, and before the objects are checked',
+    'how long to let Kubernetes settle after each step of a restore, and before the objects are checked',
   ),
   ...OBJECT_WRITE_FLAGS,
 };
@@ -47,6 +47,7 @@ export function restoredSelection(
     throw badArguments('--registry-prefix needs --namespace, --kind or --name');
   }
   const other = keyFlags.find((name) => given.has(name));
-  if (other !== undefined) throw badArguments(`--namespace, --kind and --name exclude --${other}`);
+  if (other !== undefined)
+    throw badArguments(`--namespace, --kind and --name cannot be used with --${other}`);
   return selection;
 }

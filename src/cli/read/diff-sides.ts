@@ -87,6 +87,6 @@ async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side
   if (!isMoment(time) || (await nodeFs.stat(`${place}@${time}`)) !== undefined) {
     return { names: namesOf(text), state: chosenState(flags) };
   }
-  if (flags.time !== '') throw badArguments('@TIME excludes --time, --since and --until');
+  if (flags.time !== '') throw badArguments('@TIME cannot be used with --time, --since or --until');
   return { names: namesOf(place), state: chosenState({ ...flags, time }) };
 }

@@ -52,7 +52,7 @@ export class ExtendedGet {
       );
     const other = ['from-key', 'order', 'sort-by', 'stream'].find((name) => given.has(name));
     if (other !== undefined)
-      throw badArguments(`a selection of Kubernetes objects excludes --${other}`);
+      throw badArguments(`a selection of Kubernetes objects cannot be used with --${other}`);
   }
 
   /** @throws CommandFailure, also after printing if the answer may be incomplete */

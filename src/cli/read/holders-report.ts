@@ -2,6 +2,8 @@
  * The output of `holders`, which lists who holds each lock or election and who waits for it: a
  * table or JSON lines, and notes on what the list leaves out.
  */
+
+import { counted } from '../../base/counted.js';
 import { plainJson, plainObject } from '../../base/plain-value.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
 import type { FoundContests, Participant } from '../../tools/read/holders.js';
@@ -29,7 +31,7 @@ export function holdersNotes({ contests, encrypted, leased }: FoundContests): st
     notes.push(`other keys with a lease${example} are not counted; "ls" shows their leases`);
   }
   for (const { name, more } of contests) {
-    if (more > 0) notes.push(`${shownKey(name)} has ${more} more waiters`);
+    if (more > 0) notes.push(`${shownKey(name)} has ${counted(more, 'more waiter')}`);
   }
   if (encrypted > 0) {
     notes.push(

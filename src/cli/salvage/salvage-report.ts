@@ -1,5 +1,6 @@
 import { type KeyText, keyBytes } from '../../base/bytes.js';
 import { counted } from '../../base/counted.js';
+import { listText } from '../../base/list-text.js';
 import { shellWord } from '../../base/shell-word.js';
 import { shownKey } from '../../base/shown-key.js';
 import {
@@ -121,14 +122,14 @@ function stepLines({ home }: SalvageReport, { format, command, install }: Salvag
 }
 
 function mismatchLines({ mismatchEntry }: SalvageReport): string[] {
-  const text = `Entry ${mismatchEntry} names a revision that its key never had. Unless its client made that up, the member had skipped or repeated entries, or was restored after the backup was made. Later conditions then had other results.`;
+  const text = `Entry ${mismatchEntry} names a revision that its key never had. Unless its client made that up, the member had skipped or repeated entries, or was restored after the backup was made. Later transaction conditions then had different results.`;
   return mismatchEntry === undefined ? [] : [text];
 }
 
 /** Returns a sentence for each part of the result that nothing confirms. */
 function uncheckedOf(report: SalvageReport): string[] {
   const { uncheckedRevision, confirmers } = report;
-  const values = `etcd's database has no checksums, so changed bytes in values up to revision ${uncheckedRevision} that no other copy has would not be noticed, nor would entries that it skipped before the log begins.`;
+  const values = `etcd's database has no checksums, so corruption would go unnoticed in values up to revision ${uncheckedRevision} that exist in no other copy. So would entries that the member skipped before the log begins.`;
   return [
     ...(uncheckedRevision > 0 ? [values] : []),
     ...(confirmers.authentication ? [] : ['Nothing confirms the users and roles.']),
@@ -151,11 +152,11 @@ function peerLines({ peers, losses }: SalvageReport, { from }: SalvageRun): stri
   if (peers.length === 0) return [];
   const endpoints = peers.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const flag = endpoints.length === 0 ? '' : ` --endpoints=${shellWord(endpoints.join())}`;
-  const names = peers.map(({ name, id }) => name || id.toString(16)).join(', ');
+  const names = listText(peers.map(({ name, id }) => name || id.toString(16)));
   const lines = [
     `This member is in a cluster with ${names}. If other members are healthy, do not use the result: replace this member, and it gets all data from these peers. This prints the commands:`,
     `  etcdkit doctor ${shellWord(from)}${flag}`,
-    'The result is a new cluster of one. Stop all old members before you start it, and let them join it on empty directories.',
+    'The result is a new single-member cluster. Stop all old members before you start it, and let them join it on empty directories.',
     '',
   ];
   return losses.some(({ id }) => id === 'peers') ? lines : lines.slice(2);

@@ -101,7 +101,7 @@ function chosenPoint(flags: StateFlags, revision: number): ChosenState {
   const wanted = revision || rev;
   if (wanted !== 0 && time !== '') {
     const other = revision === 0 ? '--rev' : 'a revision';
-    throw badArguments(`${other} and --time exclude each other`);
+    throw badArguments(`${other} and --time are mutually exclusive`);
   }
   if (wanted < 0) throw badArguments('--rev must be above 0');
   if (time === '') return wanted === 0 ? {} : { revision: wanted };

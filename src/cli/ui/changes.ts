@@ -245,13 +245,13 @@ export class Changes {
       change: this.#withTime(description),
       diff,
       notes: isUnknown
-        ? ['This is the whole value, because the one before is gone.', ...notes]
+        ? ['This is the whole value, because the previous one is gone.', ...notes]
         : notes,
       takeBack:
         isUnknown || !isKept
           ? {
               command: undefined,
-              text: 'What was there before is compacted. A backup may have it.',
+              text: 'The previous value is compacted. A backup may have it.',
             }
           : this.#takeBack.ofChange(description, await this.#obstacleTo(description, previous)),
     };

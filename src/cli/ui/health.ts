@@ -88,7 +88,7 @@ export async function healthOfFile(path: string, onProgress: Progress): Promise<
       ? []
       : [{ title: 'The database is damaged', evidence: [`It ${fault}`] }]),
     ...(cluster?.alarms ?? []).map((alarm) => ({
-      title: `The cluster had the alarm ${alarm}`,
+      title: `The cluster had a ${alarm} alarm`,
       evidence: ['The alarm is stored in this database'],
     })),
   ];

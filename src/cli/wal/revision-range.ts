@@ -21,7 +21,7 @@ export function chosenRevisions(
   if (from === undefined && flags['end-rev'] === 0n) {
     return flags.rev === '' ? undefined : revisionRange(flags.rev);
   }
-  if (flags.rev !== '') throw badArguments('--rev excludes --start-rev and --end-rev');
+  if (flags.rev !== '') throw badArguments('--rev cannot be used with --start-rev or --end-rev');
   if (to >= (from ?? 0)) return { from, to };
   throw badArguments('--end-rev must not be below --start-rev');
 }

@@ -10,11 +10,11 @@ export const SEARCH_FLAGS = {
   key: valueFlag('string', '', 'entries that write this key'),
   prefix: prefixFlag('entries that write any key that begins with the given one'),
   value: valueFlag('string', '', 'entries that put a value which contains this text'),
-  user: valueFlag('string', '', 'entries of requests of this user'),
+  user: valueFlag('string', '', 'entries for requests from this user'),
   kind: valueFlag(
     'string',
     '',
-    `entries of some kinds, such as put,txn: ${SEARCH_KINDS.join(', ')}`,
+    `entries of these kinds, such as put,txn: ${SEARCH_KINDS.join(', ')}`,
   ),
 };
 
@@ -57,7 +57,7 @@ export function unknownKind(
   name: string,
   options: { readonly hint?: string } = {},
 ): CommandFailure {
-  const message = `unknown --kind ${name}; known are ${SEARCH_KINDS.join(', ')}`;
+  const message = `unknown --kind ${name}; valid values: ${SEARCH_KINDS.join(', ')}`;
   return new CommandFailure(ExitCode.BadArguments, message, options);
 }
 

@@ -9,7 +9,7 @@ import type { OutputFormat } from '../output/output-format.js';
 export const VIEW_FLAGS = {
   summary: boolFlag('one readable line for each entry, also in a pipe (default on a terminal)'),
   full: boolFlag('whole entries with their values, also on a terminal (default in a pipe)'),
-  fields: boolFlag('like --summary, with a further line for each write and each changed field'),
+  fields: boolFlag('like --summary, with an extra line for each write and each changed field'),
   last: valueFlag('uint', '0', 'only this many entries, from the end'),
   limit: valueFlag('uint', '0', 'like --last, but 0 shows all'),
 };

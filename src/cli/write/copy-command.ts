@@ -19,9 +19,9 @@ import { WRITE_FLAGS, type WriteTarget } from './write-target.js';
 /** The flags of `cp` and `mv`. */
 export const COPY_FLAGS = {
   ...WRITE_FLAGS,
-  prefix: boolFlag('take all keys that begin with the first argument, and replace that part'),
+  prefix: boolFlag('select all keys that begin with the first argument, and replace that part'),
   overwrite: boolFlag('replace keys that exist with another value or lease'),
-  force: boolFlag('also take Kubernetes objects, although their names stay as they are'),
+  force: boolFlag('include Kubernetes objects, although their names stay as they are'),
   'with-leases': boolFlag('grant the leases that the target lacks'),
 };
 

@@ -50,7 +50,7 @@ export function seedKeys(path: string, client: Client, terminal: Terminal): Prom
       const report = await runWrite(plan, { client, terminal });
       await requireWritten(report, 'import');
       if (report.written === 0)
-        terminal.error(`Warning: ${path} has no keys, so the etcd starts empty\n`);
+        terminal.error(`Warning: ${path} has no keys, so etcd starts empty\n`);
     },
   );
 }

@@ -1,3 +1,4 @@
+import { counted } from '../../base/counted.js';
 import { shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
@@ -54,7 +55,7 @@ export async function tellLeftOut(
   for (const { action, leftOut, runs, obstacle } of found.partial.slice(-LISTED.actions)) {
     const command = takeBackCommand(runs, [...sourceFlags, ...connection]);
     terminal.error(
-      `Warning: "${shownText(titleOf(action))}" seems to have done more, which is not selected:\n` +
+      `Warning: "${shownText(titleOf(action))}" seems to include changes that are not selected:\n` +
         changeLines(leftOut, LISTED.changes, style) +
         (obstacle ? `no undo: ${OBSTACLES[obstacle]}\n` : `to include it: ${command}\n`),
     );
@@ -62,11 +63,11 @@ export async function tellLeftOut(
   const more = found.partial.length - LISTED.actions;
   if (more > 0)
     terminal.error(
-      `Warning: parts of ${more} earlier actions are not selected either; "etcdkit history --actions" shows them\n`,
+      `Warning: parts of ${counted(more, 'earlier action')} are not selected either; "etcdkit history --actions" shows them\n`,
     );
   if (found.uncheckedBefore > 0)
     terminal.error(
-      `Before revision ${found.uncheckedBefore}, it was not checked whether the selection has whole actions\n`,
+      `Before revision ${found.uncheckedBefore}, it was not checked whether the selection covers whole actions\n`,
     );
   return found;
 }
@@ -111,7 +112,7 @@ async function search(write: SelectedChanges, target: WriteTarget): Promise<Left
     const isFailedCall = error instanceof RpcError && error.code !== GrpcCode.Canceled;
     if (!(error instanceof ToolError || isFailedCall)) throw error;
     terminal.error(
-      `Warning: it is not known whether the selection has whole actions: ${error.message}\n`,
+      `Warning: it is not known whether the selection covers whole actions: ${error.message}\n`,
     );
     return undefined;
   }

@@ -131,7 +131,8 @@ function changesWithin(
  * the prefix in `revert --since 10m` would take back the changes of all keys.
  */
 function requireKeysNamed(isAllKeys: boolean, isLimited: boolean, changes: WantedChanges): void {
-  if (isAllKeys && isLimited) throw badArguments('--all-keys excludes a prefix and a selection');
+  if (isAllKeys && isLimited)
+    throw badArguments('--all-keys cannot be used with a prefix or a selection');
   if (!isAllKeys && !isLimited && changes.kind !== 'revisions')
     throw badArguments('revert needs a prefix, Kubernetes objects or --all-keys');
 }

@@ -140,7 +140,7 @@ async function warnOfGaps(request: Request, terminal: WriteTarget['terminal']): 
   const gaps = request.runs.flatMap(({ first, last }) => lossesIn(revisions, first, last));
   if (gaps.length === 0) return false;
   const effect = request.onlyDeletions
-    ? 'keys get their values from before it, and those that lived only inside it stay lost'
+    ? 'keys get their values from before it, and those that were created and deleted within it are not restored'
     : 'only the net difference across it is known';
   terminal.error(`Warning: the history has a gap at ${gaps.map(spanText).join(', ')}; ${effect}\n`);
   return true;

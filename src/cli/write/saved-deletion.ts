@@ -58,7 +58,7 @@ export async function deleteSaved(
     if (!isErrno(error, 'EEXIST')) throw fileFailure(error.syscall ?? 'write', path, error);
     throw new CommandFailure(ExitCode.Io, `${path} exists already`, { cause: error });
   }
-  const message = 'nothing was deleted: the keys were changed each time after they had been saved';
+  const message = 'nothing was deleted: the keys changed after every attempt to save them';
   throw new CommandFailure(ExitCode.Error, message);
 }
 

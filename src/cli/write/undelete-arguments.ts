@@ -101,7 +101,8 @@ export function undeleteRange({ flags }: UndeleteInput, asked: UndeleteArguments
   const hasState =
     flags.rev !== 0 || flags.time !== '' || flags.since !== '' || location !== undefined;
   if (selection !== undefined) {
-    if (key !== undefined) throw badArguments('--namespace, --kind and --name exclude a prefix');
+    if (key !== undefined)
+      throw badArguments('--namespace, --kind and --name cannot be used with a prefix');
     if (!hasState) requireNamed(selection);
     return ALL_KEYS;
   }
@@ -115,7 +116,9 @@ export function undeleteRange({ flags }: UndeleteInput, asked: UndeleteArguments
       hint: TIME_HINT,
     });
   if (flags['with-leases'] && ((flags.from.length === 0 && !flags.to) || flags['without-leases']))
-    throw badArguments('--with-leases needs --from or --to, and excludes --without-leases');
+    throw badArguments(
+      '--with-leases needs --from or --to, and cannot be used with --without-leases',
+    );
   const prefix = flags.prefix || (end === undefined && !flags.exact && !flags['from-key']);
   return keyRange(key, end, { prefix, 'from-key': flags['from-key'] });
 }

@@ -9,8 +9,8 @@ import { STORED_STATE_FLAGS } from '../../cli/sources/stored-state-flags.js';
 export default class AuthStatus extends StateCommand {
   static override summary = 'Shows whether authentication is enabled';
   static override knownAs = [
-    'login|whoami => # There is no login that lasts: add --user NAME to each command. To see whether one is needed',
-    'auth login|whoami => # There is no login that lasts: add --user NAME to each command. To see whether one is needed',
+    'login|whoami => # There is no persistent login: add --user NAME to each command. To see whether you need it',
+    'auth login|whoami => # There is no persistent login: add --user NAME to each command. To see whether you need it',
   ];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'auth status';

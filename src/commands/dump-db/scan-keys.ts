@@ -26,7 +26,7 @@ interface Place {
  * instead of following its tree, so it also finds the rows that survive in a damaged file.
  */
 export default class ScanKeys extends DumpCommand {
-  static override summary = 'Searches the pages of a file for the changes from a revision on';
+  static override summary = 'Scans the pages of a file for changes, starting at a revision';
   static override formats = ['simple', 'json'] as const;
   static override usage = 'dump-db scan-keys [data dir or db file path] [start revision]';
   static override examples = ['<%= config.bin %> dump-db scan-keys default.etcd 100'];

@@ -30,7 +30,7 @@ const MAX_INTERVAL_MILLIS = 3_600_000;
 export default class EndpointClients extends ClientCommand<typeof FLAGS> {
   static override summary = 'Lists the clients of each member, the busiest first';
   static override description =
-    'Shows each connection with its user, address, rates, bytes, time spent, watchers, memory and refusals, and what the rules of --limits-file have done. Needs the role root if authentication is on. A member that runs etcd has no such list.';
+    'Shows each connection with its user, address, rates, bytes, time spent, watchers, memory and refusals, and what the rules of --limits-file have done. Needs the root role if authentication is on. A member that runs etcd has no such list.';
   static override knownAs = ['clients|connections', 'client list'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'endpoint clients';

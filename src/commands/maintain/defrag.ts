@@ -8,7 +8,11 @@ import { defragmentationSteps } from '../../tools/cluster/maintain/plan.js';
 
 const FLAGS = {
   ...CONFIRM_FLAGS,
-  'min-free': valueFlag('string', '10%', 'leave out members with a smaller free part than this'),
+  'min-free': valueFlag(
+    'string',
+    '10%',
+    'skip members whose database has less free space than this',
+  ),
 };
 
 /**
@@ -24,7 +28,7 @@ export default class MaintainDefrag extends MaintainCommand<typeof FLAGS> {
   static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> maintain defrag',
-    '# Only members with much free space, without confirmation\n<%= config.bin %> maintain defrag --min-free 45% --yes',
+    '# Only heavily fragmented members, without confirmation\n<%= config.bin %> maintain defrag --min-free 45% --yes',
   ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];

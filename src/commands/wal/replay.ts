@@ -98,7 +98,7 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
     const { outline } = log.reader;
     const [first, last] = [Math.max(from, outline.firstIndex), outline.lastIndex];
     const json = JSON.stringify({ dry_run: true, first_index: first, last_index: last });
-    const text = `The writes among the entries ${first} to ${last} would be sent to ${to}.`;
+    const text = `The writes in entries ${first} to ${last} would be sent to ${to}.`;
     return this.write(`${asJson ? json : text}\n`);
   }
 

@@ -9,7 +9,7 @@ import { argumentsOf, MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 export default class WalVerify extends DatabaseCommand {
   static override summary = 'Checks a WAL for corruption, and reports what is still readable';
   static override description =
-    'Checks every record of the WAL in a data directory, a WAL directory or a single file: checksums, the order of files, entries, terms and commits, and the .snap files. In a data directory it also finds entries that the database has and the WAL has lost. If the WAL is corrupt, reports the file, offset and record where the corruption begins and which entries are still readable, and exits with 1. A torn last record, left by a crash, is reported but is not corruption: the next start removes it.';
+    'Checks every record of the WAL in a data directory, a WAL directory or a single file: checksums, the order of files, entries, terms and commits, and the .snap files. In a data directory it also finds entries that the database has and the WAL has lost. If the WAL is corrupt, reports the file, offset and record where the corruption begins and which entries are still readable, and exits with 1. A torn last record, left by a crash, is reported but is not corruption: the member removes it at startup.';
   static override formats = ['simple', 'json'] as const;
   static override usage = 'wal verify <data dir, WAL dir or file>';
   static override givesVerdict = true;

@@ -32,7 +32,7 @@ export const MEMBER = {
     since: '2',
   }),
   'initial-election-tick-advance': boolFlag(
-    'Shorten the wait before the first election after a start.',
+    'Shorten the wait before the first election after startup.',
     { defaultOn: true, field: 'initialElectionTickAdvance', since: '3.4,3.3.4,3.2.19,3.1.14' },
   ),
   'listen-peer-urls': valueFlag(
@@ -118,7 +118,7 @@ export const MEMBER = {
     'Time in which a client must answer a ping; 0: no pings.',
     { since: '3.3,3.2.10' },
   ),
-  threads: valueFlag('uint', '0', 'Threads for the connections of clients; 0: none.'),
+  threads: valueFlag('uint', '0', 'Threads for client connections; 0: none.'),
   'grpc-transport': valueFlag(
     oneOf('builtin', 'grpc-js'),
     'builtin',

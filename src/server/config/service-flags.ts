@@ -154,12 +154,16 @@ export const OBSERVING = {
   'limits-file': valueFlag('string', '', 'File with limits for clients; read again on change.', {
     field: 'limitsFile',
   }),
-  'audit-log': valueFlag('string', '', 'File for a line about each request, or - for stdout.'),
+  'audit-log': valueFlag(
+    'string',
+    '',
+    'File that logs one line for each request, or - for stdout.',
+  ),
   'audit-log-reads': boolFlag('Write lines about reads, too.', { defaultOn: true }),
   'audit-log-rotation-config-json': valueFlag(
     'string',
     '',
-    'Parameters of the rotation of the audit log. If not set: none.',
+    'Rotation settings for the audit log. If not set: none.',
   ),
   'enable-pprof': boolFlag('Serve /debug/pprof on client listeners.', { since: '2' }),
   metrics: valueFlag(

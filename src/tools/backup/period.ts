@@ -64,7 +64,7 @@ export function parseLength(text: string, flag: string): number {
     millis += Number(count) * (UNIT_MILLIS[unit] ?? 0);
   }
   if (millis > 0) return millis;
-  const message = `invalid ${flag} ${quoteGo(text)}: it must be a length of time such as 14d, with the units s, min, h, d, w, mo and y`;
+  const message = `invalid ${flag} ${quoteGo(text)}: it must be a duration such as 14d, with the units s, min, h, d, w, mo and y`;
   throw new ToolError('invalid-argument', message);
 }
 

@@ -91,7 +91,7 @@ export async function chooseMember(options: SourceChoiceOptions): Promise<Source
     try {
       const source = await answer;
       if (source.clusterId !== (cluster.clusterId ?? source.clusterId)) {
-        throw new ToolError('failed', 'it serves another cluster than the other endpoints');
+        throw new ToolError('failed', 'it serves a different cluster than the other endpoints');
       }
       const warnings = [cluster.strayWarning, cluster.silenceWarning, source.warning];
       const warning = warnings.filter((text) => text !== undefined).join('; ') || undefined;

@@ -93,7 +93,9 @@ function caveats(inventory: Inventory, clusterId: string | undefined): string[] 
   }
   const timeline = timelines.at(-1);
   if (timeline !== undefined && looksReset(timelines, timeline)) {
-    found.push('the latest may be of a cluster that came back empty, which "backup verify" checks');
+    found.push(
+      'the latest may be from a cluster that came back empty, which "backup verify" checks',
+    );
   }
   const damaged = entries.filter(
     ({ manifest }) =>
@@ -117,7 +119,7 @@ function drillText({ chains, nowMillis }: Inventory): string {
   const damage = problem ?? changes_problem;
   return damage === undefined
     ? `${drill} passed`
-    : `${drill} was of a backup that is damaged: ${damage}`;
+    : `${drill} tested a backup that is damaged: ${damage}`;
 }
 
 function timeWithAge(millis: number, nowMillis: number): string {

@@ -14,7 +14,7 @@ const UNSTATED: OpenPremise = {
   basis: 'assumed',
   claim: 'that this is the cause',
   check: {
-    text: "Before you change anything, let the doctor see the member's files and the other members",
+    text: "Before you change anything, run the doctor on the member's files and the other members",
     command: 'etcdkit doctor DATA_DIR --endpoints=ALL_MEMBERS',
   },
 };

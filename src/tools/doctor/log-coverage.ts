@@ -1,9 +1,9 @@
 /** Says which members and which period the server logs cover. */
 
+import { listText } from '../../base/list-text.js';
 import type { Facts } from './facts.js';
 import type { LogFacts } from './log-facts.js';
 import { ownPeerUrls, peersOf, timeText } from './log-state.js';
-import { listText } from './subjects.js';
 import { shareAddress } from './urls.js';
 
 /** A member that is well logs little, so logs that begin or end within this time count as alike. */
@@ -25,7 +25,9 @@ export function coverageGaps(logs: readonly LogFacts[]): readonly string[] {
   });
   const missing = membersWithoutLog(logs);
   return [
-    ...shorter.map((log) => `The log of ${authorOf(log)} reaches only ${periodText([log])}.`),
+    ...shorter.map(
+      (log) => `The log of ${authorOf(log)} only covers the time ${periodText([log])}.`,
+    ),
     ...(missing.length > 0 ? [`There is no log of ${listText(missing)}.`] : []),
   ];
 }

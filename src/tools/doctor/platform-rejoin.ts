@@ -29,7 +29,7 @@ export function selfJoinSteps(
   return [
     stop,
     {
-      text: `Make sure that ${member} has the cluster's token, and a "server" option that names another server, in place of "cluster-init". Otherwise it founds a new cluster`,
+      text: `Make sure that ${member} has the cluster's token, and a "server" option that names another server, in place of "cluster-init". Otherwise it bootstraps a new cluster`,
     },
     ...(directory?.lacksMemberDirectory ? [] : [{ text: 'Move its old data aside', command }]),
     { ...start, text: `${start.text}. It adds itself to the cluster` },

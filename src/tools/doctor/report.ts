@@ -5,6 +5,7 @@
 
 import { counted } from '../../base/counted.js';
 import { humanizeBytes, isPrintable, quoteGo } from '../../base/go-format.js';
+import { listText } from '../../base/list-text.js';
 import { type Colours, NO_COLOURS } from '../../base/platform/colours.js';
 import { OTHER_FLAGS, startCommand } from './advice.js';
 import { CATALOGUE } from './catalogue/catalogue.js';
@@ -63,7 +64,7 @@ export function reportText(
     ...facts.omissions
       .filter(isNoEvidence)
       .map((text): Line => ({ text: `Not examined: ${text}`, colour: 'yellow' })),
-    ...(skipped > 0 ? [`Skipped ${counted(skipped, 'file')} without a server log of etcd.`] : []),
+    ...(skipped > 0 ? [`Skipped ${counted(skipped, 'file')} without an etcd server log.`] : []),
   ];
   const fitted = (text: string): readonly string[] => {
     const [head = ''] = /^(\d+\. | *- | *)/.exec(text) ?? [];
@@ -166,7 +167,7 @@ function healthyDirectoryLines(facts: Facts, directory: DirectoryFacts): readonl
   if (isOfSettings && answering(facts).length > 0) return [];
   if (isInUse && answering(facts).some(({ memberId }) => members.some(({ id }) => id === memberId)))
     return [];
-  if (isInUse) return [`A server is using ${path}: let the doctor ask it at its endpoint.`];
+  if (isInUse) return [`A server is using ${path}: run the doctor against its endpoint.`];
   if (self === undefined) return [{ text: `No problem found in ${path}.`, colour: 'green' }];
   if (isReplaced(facts, directory)) {
     return [
@@ -181,9 +182,7 @@ function healthyDirectoryLines(facts: Facts, directory: DirectoryFacts): readonl
   // The number of other voters that must run for a majority. A learner does not count itself.
   const needed = Math.floor(voters.length / 2) + (self.isLearner ? 1 : 0);
   const waits =
-    needed === 0
-      ? ''
-      : ` It serves when ${needed} of ${others.join(', ')} also ${needed === 1 ? 'runs' : 'run'}.`;
+    needed === 0 ? '' : ` For quorum, ${choiceText(needed, others)} must be running too.`;
   const { manner, lines } = startAdvice(facts, directory, self);
   return [
     { text: `No problem found in ${path}. Start the member ${manner}.${waits}`, colour: 'green' },
@@ -191,6 +190,13 @@ function healthyDirectoryLines(facts: Facts, directory: DirectoryFacts): readonl
     'If it does not start, the cause is outside its files: add --log=FILE, and --kubeadm or --settings=FILE.',
     ...(directory.keyLines ?? []),
   ];
+}
+
+/** Names any `count` of the members: "a and b", "a or b", or "2 of a, b, c and d". */
+function choiceText(count: number, names: readonly string[]): string {
+  const sorted = names.toSorted();
+  if (count === names.length) return listText(sorted);
+  return count === 1 ? listText(sorted, 'or') : `${count} of ${listText(sorted)}`;
 }
 
 /** Says how to start a member. A command line of the server is only for one that nothing manages. */
@@ -212,7 +218,7 @@ function startAdvice(
   }
   const { command } = startStep(member, 'start');
   return {
-    manner: 'as before, by its service or container',
+    manner: 'as before, through its service or container',
     lines: command === undefined ? [] : [{ text: `  ${command}`, colour: 'cyan' }],
   };
 }

@@ -126,7 +126,7 @@ function howToStart(member: ConfiguredMember, action: 'start' | 'restart'): Inst
   const platform = platformOf(member);
   const text = `Then ${action} ${name}`;
   const hasVolume = dataVolumeOf(settings) !== undefined;
-  const recreate = `${text}. Changed settings need a new container instead${hasVolume ? ', with the same volumes' : ', which loses any data that is in no volume'}`;
+  const recreate = `${text}. Changed settings need a new container instead${hasVolume ? ', with the same volumes' : ', which loses any data that is not in a volume'}`;
   switch (platform?.kind) {
     case 'static-pod': {
       const otherwise =
@@ -147,7 +147,7 @@ function howToStart(member: ConfiguredMember, action: 'start' | 'restart'): Inst
       // Deleting another pod may delete its data, and nothing may bring it back.
       return statefulClaimOf(member) === undefined
         ? {
-            text: `${text}. Changed settings need a new pod, which loses any data that is on no persistent volume`,
+            text: `${text}. Changed settings need a new pod, which loses any data that is not on a persistent volume`,
           }
         : {
             text: `${text} in a new pod, on the same volume`,
@@ -188,7 +188,7 @@ function howToStop(member: ConfiguredMember): Instruction {
     case 'static-pod': {
       const manifest = originOf(member) ?? member.settings?.file ?? 'its manifest';
       return {
-        text: `${text}: move ${manifest} out of its directory, and wait until the kubelet has ended the pod`,
+        text: `${text}: move ${manifest} out of its directory, and wait until the kubelet has stopped the pod`,
       };
     }
     case 'systemd':

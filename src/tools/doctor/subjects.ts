@@ -5,6 +5,7 @@
  * member at a time.
  */
 
+import { listText } from '../../base/list-text.js';
 import type { DirectoryFacts, Facts, MemberFacts, PortFacts, ServerFacts } from './facts.js';
 import type { LogFacts } from './log-facts.js';
 import { failureOf, ownPeerUrls } from './log-state.js';
@@ -266,11 +267,6 @@ export function othersText(facts: Facts, { member }: Subject): readonly string[]
   if (serving.length === 0) return [];
   const verb = serving.length === 1 ? 'serves, and has' : 'serve, and have';
   return [`${listText(serving.map(({ name }) => name).sort())} ${verb} all data`];
-}
-
-/** Returns `a`, `a and b` or `a, b and c`. */
-export function listText(words: readonly string[]): string {
-  return words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`;
 }
 
 /** A rule that looks at one member at a time. */

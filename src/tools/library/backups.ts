@@ -52,7 +52,8 @@ export async function makeBackup(
   // An empty value usually comes from an environment variable that is not set. It is refused, so
   // that the backup is not silently left unencrypted or put in the wrong place.
   if (to === '' || passphrase === '' || recipients?.length === 0 || (recipients && passphrase)) {
-    const message = 'a backup needs a place, and to be encrypted either recipients or a passphrase';
+    const message =
+      'a backup needs a location; to encrypt it, give either recipients or a passphrase';
     throw new ToolError('invalid-argument', message);
   }
   const { compression = 'gzip' } = options;

@@ -178,7 +178,7 @@ function isList(value: unknown): value is readonly unknown[] {
 function chosenState({ revision, time }: OpenOptions): RecoveryTarget {
   const timeMillis = time?.getTime();
   if (revision !== undefined && time !== undefined) {
-    throw new ToolError('invalid-argument', 'revision and time exclude each other');
+    throw new ToolError('invalid-argument', 'revision and time are mutually exclusive');
   }
   if (Number.isNaN(timeMillis)) throw new ToolError('invalid-argument', 'the time is invalid');
   if (revision === undefined || (Number.isSafeInteger(revision) && revision > 0))

@@ -15,7 +15,7 @@ export const MAX_CONFIG_BYTES = 1024 * 1024;
  */
 export function parseConfig(path: string, bytes: Buffer): PlainValue {
   const invalid = (reason: string) => new ToolError('failed', `${path}: ${reason}`);
-  if (bytes.length > MAX_CONFIG_BYTES) throw invalid('a configuration has at most 1 MiB');
+  if (bytes.length > MAX_CONFIG_BYTES) throw invalid('a configuration must not exceed 1 MiB');
   const lineCounter = new LineCounter();
   const options = { lineCounter, schema: 'failsafe', merge: true };
   const document = parseYaml(toUtf8(bytes).toString(), { ...options, logLevel: 'silent' });

@@ -68,8 +68,7 @@ export async function revisionsOf(
 }
 
 function whereOlderChangesAre(source: KeySource): string {
-  if (hasLog(source))
-    return '"wal grep" may find their requests, and a further --from adds backups';
+  if (hasLog(source)) return '"wal grep" may find their requests, and another --from adds backups';
   return isJoined(source)
     ? 'no source reaches further back'
     : '--from reads backups or a data directory';

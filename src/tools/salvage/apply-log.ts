@@ -223,7 +223,7 @@ async function applyEntries(
       const uncertainty = losses.hasLostChanges ? undefined : whyInexact(entry, commitsAll, losses);
       if (uncertainty !== undefined) lose(uncertainty);
       if (index === divergedAt) {
-        const text = `from entry ${index} on, clients name revisions that the log does not lead to, so the member had skipped or repeated entries`;
+        const text = `from entry ${index} on, requests refer to revisions that replaying the log does not produce, so the member had skipped or repeated entries`;
         losses.addChanges('entries', text, 0);
       }
       if (!losses.hasLostChanges) named.take(index, logged);

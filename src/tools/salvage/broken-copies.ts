@@ -63,9 +63,9 @@ export async function findCutEntries(
       const cut = damage[0]?.offset ?? Number.POSITIVE_INFINITY;
       const from = (runs.findLast(({ offset }) => offset < cut)?.lastIndex ?? 0) + 1;
       if (lastIndex < from || !(await isRefused(fs, copy.files.directory, path))) {
-        faults.push(`${path} ends with a torn write, which no client was told of`);
+        faults.push(`${path} ends with a torn write, which was never acknowledged to a client`);
       } else if (live !== undefined && termAt(live.outline, lastIndex) === lastTerm) {
-        faults.push(`${path} has entries that the log has got again`);
+        faults.push(`${path} has entries that are back in the log`);
       } else found.push({ copy, path, from });
     }
   }
@@ -159,10 +159,10 @@ export async function applyCutEntries(
   });
   const isKnown = lastSoundIndex(live.outline, from - 1) >= live.outline.lastIndex;
   const fate = isKnown
-    ? 'Writes that the database lacks are made again for single keys that were not written since'
-    : 'They are left out, because the log does not tell what was written since';
+    ? 'Writes that the database lacks are reapplied for single keys that were not written since'
+    : 'They are left out, because the log does not show what was written since';
   for (const path of paths) {
-    const text = `a start has cut committed entries off the log, from ${from} on. ${fate}; "etcdkit wal grep ${shellWord(path)}" shows them`;
+    const text = `committed entries from ${from} on were truncated from the log at startup. ${fate}; "etcdkit wal grep ${shellWord(path)}" shows them`;
     losses.addChanges('entries', text, 0);
   }
   if (!isKnown) return;

@@ -18,7 +18,8 @@ const IMPOSSIBLE_CONDITION =
   'they depend on a condition that names a revision that its key never had';
 const ONLY_IN_BACKUP =
   'only the backup has them, and a lost write may have changed or deleted them';
-const ON_LOOSE_PAGES = 'the backup and a page of unknown age have them; they may be deleted since';
+const ON_LOOSE_PAGES =
+  'the backup and a page of unknown age have them; they may have been deleted since';
 const NOT_ON_PAGES =
   'comes only from the backup: the remaining pages lack it, so it may have been deleted since';
 /** What can confirm a key, in the order in which the report names them. */

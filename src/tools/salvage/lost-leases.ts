@@ -74,7 +74,7 @@ export class LostLeases {
     const more = ids.length > MAX_NAMED ? ` and ${ids.length - MAX_NAMED} more` : '';
     losses.add(
       'leases',
-      `the WAL puts keys with leases whose grants no source has (${ids.slice(0, MAX_NAMED).join(', ')}${more}). They get a TTL of ${ASSUMED_TTL_SECONDS} s, after which their keys expire unless a client renews them`,
+      `the WAL attaches keys to leases that are not granted in any source (${ids.slice(0, MAX_NAMED).join(', ')}${more}). They get a TTL of ${ASSUMED_TTL_SECONDS} s, after which their keys expire unless a client renews them`,
     );
   }
 }

@@ -282,7 +282,7 @@ function identityOf(
     members.length > 0
       ? `For another one of ${names}, salvage again with --name`
       : 'Before others join, change it with "etcdkit member update ID --peer-urls=URL"';
-  const note = `The files do not tell which member wrote them. The result is ${name} with the peer URL ${peerUrls.join()}, which no flag of the server changes. ${remedy}.`;
+  const note = `The files do not show which member wrote them. The result is ${name} with the peer URL ${peerUrls.join()}, which no flag of the server changes. ${remedy}.`;
   const own = sources.find((each) => each.self === self) ?? sources.find((each) => !each.self);
   const ids = sources.flatMap(({ reader }) => reader?.outline.identity ?? []);
   const { memberId = 0n, clusterId = 0n } = ids.find((each) => each.clusterId !== 0n) ?? {};

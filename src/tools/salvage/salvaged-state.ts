@@ -83,7 +83,7 @@ export async function salvageState(
   );
   const notes = noteNewerBackup(copies, reconciled, revision, losses);
   if (final.mismatchEntry !== undefined && losses.hasLostChanges) {
-    const text = `entry ${final.mismatchEntry} leaves it open which revisions the loss affects`;
+    const text = `entry ${final.mismatchEntry} makes it unclear which revisions the loss affects`;
     losses.addChanges('revisions', text, 0);
   }
   const estimatedKeys = reconciled?.estimatedKeys ?? [];

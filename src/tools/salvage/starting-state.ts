@@ -223,7 +223,7 @@ function noteStoredChanges(
       losses.addChanges('later-writes', text, newest.revision);
     return;
   }
-  const text = `only the keys in ${newest.name} tell where the log goes on, so its users and leases may be those of another moment`;
+  const text = `only the keys in ${newest.name} show where the log continues from it, so its users and leases may be from a different point in time`;
   losses.addChanges('unconfirmed-backup', text, newest.revision, 0);
 }
 
@@ -248,7 +248,7 @@ async function noteGaps(
     const isCompacted = high <= finished;
     const effect = isCompacted
       ? 'changed then may be missing'
-      : 'changed or deleted then may be stale, missing or back';
+      : 'changed or deleted then may be stale, missing or resurrected';
     const text = `no source has all of ${range}: keys that were last ${effect}`;
     losses.addChanges('revisions', text, low - 1, isCompacted ? 0 : high);
   }
@@ -278,7 +278,8 @@ function noteContradictions(
       losses.addChanges('revisions', `in the database, ${reason}`, revision - 1, high);
   }
   if (newest.position === undefined) {
-    const text = 'the database does not tell which entries it has, so some may be applied twice';
+    const text =
+      'the database does not record which entries it has applied, so some may be applied twice';
     losses.addChanges('entries', text, newest.revision);
   }
   // Revisions that do not fit the log prove skipped or repeated entries only if no other damage

@@ -45,8 +45,8 @@ export class NoChangeError extends ToolError {}
 /** A log has the change of a key, but not the value that it replaced. */
 export class UnknownValueError extends ToolError {
   constructor({ name }: KeySource, key: Buffer, revision: number) {
-    const message = `the WAL of ${name} does not tell what ${shownKey(key)} was at revision ${revision}`;
-    super('failed', message, { hint: 'a further --from adds a backup of that time' });
+    const message = `the WAL of ${name} does not show what ${shownKey(key)} was at revision ${revision}`;
+    super('failed', message, { hint: 'another --from adds a backup of that time' });
   }
 }
 

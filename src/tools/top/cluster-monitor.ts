@@ -175,7 +175,7 @@ export class ClusterMonitor {
     return [
       this.#failure,
       probes.some(({ isAnswering }) => isAnswering) ? undefined : 'no member answers',
-      failure && `the changes of keys cannot be watched: ${failure}`,
+      failure && `changes to keys cannot be watched: ${failure}`,
       ...probes.map(({ isAnswering, lostMetrics }) => (isAnswering ? lostMetrics : undefined)),
     ].find((reason) => reason !== undefined);
   }

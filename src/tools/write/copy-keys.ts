@@ -178,7 +178,7 @@ async function refuseOverlap(options: CopyOptions): Promise<void> {
     const deletes = origin !== undefined && !options.isDryRun;
     if (!deletes || !(await isOneCluster(origin, options))) return;
   }
-  const detour = isPrefix ? 'go by way of a prefix that lies outside both' : undefined;
+  const detour = isPrefix ? 'use an intermediate prefix that is outside both' : undefined;
   const hint = origin ? 'the source and the target are the same cluster' : detour;
   throw new ToolError('invalid-argument', `${shownKey(from)} and ${shownKey(to)} overlap`, {
     hint,

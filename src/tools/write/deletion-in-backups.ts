@@ -110,7 +110,7 @@ async function reportOldDeletion({ range, runs }: LastChange, request: Request):
         const present = await keyAt(cluster, key);
         if (present === undefined) {
           const message = `the cluster has all of these keys that the latest state of ${source.name} has`;
-          const hint = `deleted earlier: ${shownKey(key)}; --rev ${before} is from before that, and --since takes the deletions of a period`;
+          const hint = `deleted earlier: ${shownKey(key)}; --rev ${before} is from before that, and --since selects all deletions in a period`;
           if (await backupsAt(location)) throw new ToolError('failed', message, { hint });
           // By naming one file, the user has chosen its state, and the cluster has that state.
           return onNotice?.(`Warning: ${message}; ${hint}`);

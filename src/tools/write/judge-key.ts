@@ -84,7 +84,7 @@ export class KeyJudge {
       return { kind: 'write' };
     }
     if (!overwrites && this.#wouldCancelDeletion(sides, touched)) {
-      const reason = 'was already being deleted before; --overwrite takes back that deletion too';
+      const reason = 'was already being deleted before; --overwrite reverts that deletion too';
       return { kind: 'conflict', reason };
     }
     const hasLaterChanges = firstByOthers > 0 || lastByKubernetes > 0;
@@ -191,5 +191,5 @@ function conflictText(
   if (fields.length === 0) return `${again}, in other fields; --merge keeps those`;
   const names = fields.slice(0, MAX_NAMED_FIELDS).map((path) => shownText(path || '(all)'));
   const flags = isByKubernetes ? '--overwrite' : '--merge --overwrite';
-  return `${again}${isByKubernetes ? '' : ' or later'}, in the same fields: ${names.join(', ')}; ${flags} takes those back and keeps the rest`;
+  return `${again}${isByKubernetes ? '' : ' or later'}, in the same fields: ${names.join(', ')}; ${flags} reverts those and keeps the rest`;
 }

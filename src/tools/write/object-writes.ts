@@ -130,7 +130,7 @@ export class ObjectWrites {
       if (await this.#mayReplace(wanted, current, now)) return write;
       return refused(
         key,
-        `is another object now; if that may go with all that it owns and stores, first run: ${kubectlCommand('delete', current, apiServer?.flags)}`,
+        `is a different object now; if it is safe to delete, with all that it owns and stores, first run: ${kubectlCommand('delete', current, apiServer?.flags)}`,
       );
     }
     const isSame = isSameObjectContent(wanted.keyValue, current.keyValue, decoding);
@@ -230,7 +230,7 @@ export async function deleteObjects(
     const failuresBefore = writer.report.notWritten.length;
     const refusal =
       refusals.get(object) ??
-      (needed.has(object.path) ? 'an object that needs it has stayed' : undefined);
+      (needed.has(object.path) ? 'an object that needs it still exists' : undefined);
     await deleteObject(object, refusal, options, writer);
     if (writer.report.notWritten.length === failuresBefore) continue;
     for (const path of [...object.uses, ...containersOf(object)]) needed.add(path);
@@ -270,9 +270,9 @@ async function deleteThrough(
   const left = await now.get(current.path);
   if (left === undefined || left.isTerminating) {
     const reason =
-      left && 'is marked for deletion, and goes when Kubernetes has cleaned up after it';
+      left && 'is marked for deletion, and is removed when Kubernetes has cleaned up after it';
     return { key, result: revision === undefined ? 'unchanged' : 'written', revision, reason };
   }
   if (refusal !== undefined) return refused(key, `is not deleted: ${refusal}`);
-  return { key, result: 'written', revision, reason: 'was deleted, and has been made again' };
+  return { key, result: 'written', revision, reason: 'was deleted, and has been recreated' };
 }

@@ -132,7 +132,7 @@ async function warningsAbout(
   }
   if (count === 0) {
     lines.push(
-      `${source.name} has none of these keys at revision ${revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before; --since takes the deletions of a period`,
+      `${source.name} has none of these keys at revision ${revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before; --since selects all deletions in a period`,
     );
   }
   return lines;

@@ -19,7 +19,7 @@ export const REASONS = {
   refused: 'cannot be written safely',
   'no-lease': 'had a lease that has ended',
   'too-large': 'is too large for the server',
-  object: 'is a Kubernetes object, which needs the order of a restore of objects',
+  object: 'is a Kubernetes object, which must be restored in dependency order',
   bitmap: 'stays as it is, because it records the addresses and ports that are in use now',
   'changed-again': 'was written, but another client has changed it again',
   'deleted-again': 'was written, but has been deleted again',

@@ -165,7 +165,7 @@ describe('input as people write it', () => {
     ["key,value\n/a,'5 minutes'\n", 'line 2: single quotes are stored', { '/a': "'5 minutes'" }],
     [
       "key,value\n/a,'007\n/b,''7\n",
-      'line 2 and 1 more places: the apostrophe',
+      'line 2 and 1 more place: the apostrophe',
       { '/a': '007', '/b': "'7" },
     ],
     ['---\nkey: /a\nvalue: hel', 'line 3: it has no line break', { '/a': 'hel' }],

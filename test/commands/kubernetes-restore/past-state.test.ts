@@ -223,8 +223,8 @@ describe('from backups', () => {
 it.each([
   [['--kind=pods'], '--kind needs --name, or --rev'],
   [['--kind=deplyoment', '--rev=2'], 'unknown --kind deplyoment'],
-  [['--namespace=shop', '/registry/'], 'exclude a prefix'],
-  [['--namespace=shop', '--exact'], 'exclude --exact'],
+  [['--namespace=shop', '/registry/'], 'cannot be used with a prefix'],
+  [['--namespace=shop', '--exact'], 'cannot be used with --exact'],
   [['--registry-prefix=/registry', '--rev=2'], '--registry-prefix needs'],
   [['--namespace='], 'empty'],
   [['--namespace=shop', '--settle=-1s'], 'negative'],

@@ -113,7 +113,7 @@ it.each([
   [withProvider('rot13: {}'), /providers\[0\] must have one of aescbc/],
   [withProvider(`aescbc: {keys: [{secret: ${BASE64}}]}`), /keys\[0\] needs a name and a secret/],
   [withProvider(`secretbox: {keys: [{name: a, secret: ${BASE64.slice(8)}}]}`), /must be 32 bytes/],
-  ['#'.repeat(2 ** 20 + 1), /at most 1 MiB/],
+  ['#'.repeat(2 ** 20 + 1), /must not exceed 1 MiB/],
 ])('a bad configuration is refused without its secrets: %#', async (text, message) => {
   const path = join(await tempDir(), 'config.yaml');
   await writeFile(path, text);

@@ -169,7 +169,7 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
     await cluster.put('/unrelated', '');
     const line = `revert --rev=${await cluster.put('/plain', 'bad')} --yes --from=${etcd.dataDir}`;
     await cluster.compact();
-    expect((await run(line)).stderr).toContain('does not tell what /plain was');
+    expect((await run(line)).stderr).toContain('does not show what /plain was');
     expect(await value('/plain')).toBe('bad');
     await output(run(`${line} --from=${backups}`));
     expect(await value('/plain')).toBe('older than the log');

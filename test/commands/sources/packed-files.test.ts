@@ -94,7 +94,7 @@ describe.skipIf(!hasPrograms)('what other programs pack', () => {
   it('an SSH key that age does not support is refused', async () => {
     const argv = [cluster.endpoints, `--to=${at('none')}`, `--recipients-file=${at('ecdsa.pub')}`];
     const { stderr, exitCode } = await runCommand(BackupRun, argv);
-    expect(stderr).toContain('age takes SSH keys of Ed25519');
+    expect(stderr).toContain('age supports Ed25519 SSH keys');
     expect(exitCode).toBe(128);
   });
 });
@@ -237,7 +237,7 @@ describe.each([SnapshotRestore, BackupRestore])('$name', (command) => {
     await cluster.client.maintenance.alarmDisarmAll();
     const argv = [join(directory, 'full.db'), `--data-dir=${directory}/data`, '-w=jsonl'];
     const { stdout, stderr } = await runCommand(command, argv);
-    expect(stderr).toMatch(/has the alarm NOSPACE.*etcdctl alarm disarm/);
+    expect(stderr).toMatch(/has a NOSPACE alarm.*etcdctl alarm disarm/);
     if (command === BackupRestore) expect(JSON.parse(stdout).alarms).toEqual(['NOSPACE']);
   });
 });

@@ -61,7 +61,7 @@ describe('the history in a directory of backups', () => {
     const range = ['--start-rev=3', '--end-rev=5'];
     expect(revisions(await history('--from', backups, ...range))).toEqual([3, 5]);
     expect(revisions(await history(backups, '--rev=5'))).toEqual([2, 3, 5]);
-    expect((await history(backups, '--from=4', ...range)).stderr).toContain('two first revisions');
+    expect((await history(backups, '--from=4', ...range)).stderr).toContain('two start revisions');
     expect((await history(backups, '--from=other')).stderr).toContain('two sources are given');
     expect(revisions(await history(backups, '--to=99'))).toEqual([2, 3, 5, 7]);
     expect((await history(backups, '--from=99')).stdout).toMatch(/^no changes up to revision 9/);

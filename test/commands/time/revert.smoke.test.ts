@@ -70,7 +70,7 @@ describe('revert of keys', () => {
     ['revert  --since=1h', 128, 'must not be empty'],
     ['revert --all-keys', 128, 'needs --rev'],
     ['revert --rev=7..5', 128, '--rev must be'],
-    ['revert --rev=5 --since=1h', 128, 'exclude each other'],
+    ['revert --rev=5 --since=1h', 128, 'mutually exclusive'],
     ['revert --rev=99', 1, 'does not exist yet'],
     ['revert typo/ --since=1h', 1, 'there are no changes of these keys'],
   ])('refuses "%s"', async (line, exitCode, text) => {

@@ -128,7 +128,7 @@ for (const minor of [5, 6] as const) {
       }
       const text = await answer('Where do two members diverge', directories);
       expect(text).toMatch(
-        /^The WALs diverge at entry \d+\.\nNo two sides.*in-vain {2}\[may be uncommitted\].*leader election/s,
+        /^The WALs diverge at entry \d+\.\nAt most one side.*in-vain {2}\[may be uncommitted\].*leader election/s,
       );
     });
   });

@@ -73,10 +73,10 @@ it('reaches a Prometheus with a path prefix, its own CA and a login', async () =
 });
 
 it.each<[string, (response: ServerResponse) => unknown]>([
-  ['follows no redirect', (to) => to.writeHead(302, { location: `/in?as=${SECRET}` }).end()],
+  ['does not follow redirects', (to) => to.writeHead(302, { location: `/in?as=${SECRET}` }).end()],
   ['who is ***', (to) => to.writeHead(400).end(JSON.stringify({ error: `who is ${SECRET}\x1b` }))],
-  ["not that of Prometheus' API", (to) => to.end('<html>')],
-  ["not that of Prometheus' API", (to) => to.end('{"data":{"result":[null]}}')],
+  ['not from the Prometheus API', (to) => to.end('<html>')],
+  ['not from the Prometheus API', (to) => to.end('{"data":{"result":[null]}}')],
   ['exceeds 16 MB', (to) => to.end(Buffer.alloc(17e6))],
 ])('a useless answer is an incomplete examination: %s', async (text, answer) => {
   const { url, seen } = await serve(answer);

@@ -49,14 +49,14 @@ describe('a backup is the only advice', () => {
     expect(diagnose(facts).map((verdict) => commandsOf(verdict).at(-1))).toEqual(
       [1, 2, 3].map((number) => restore(number)),
     );
-    expect(report(facts)).not.toMatch(/repairs its database|member remove/);
+    expect(report(facts)).not.toMatch(/repair(s|ing) its database|member remove/);
   });
 
   it('if one member waits for a repair and the directories of the others are damaged', () => {
     const text = report(factsOf([damaged(2), damaged(3)], repairing(1)));
     expect(text).toContain(restore(1, 'NEW_DATA_DIR'));
     expect(text).toContain(restore(2));
-    expect(text).not.toMatch(/Leave it running|repairs its database/);
+    expect(text).not.toMatch(/Leave it running|repair(s|ing) its database/);
   });
 
   it('and leaves learners out of the restored cluster', () => {

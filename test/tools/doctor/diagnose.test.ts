@@ -71,7 +71,7 @@ describe('a healthy cluster', () => {
 describe('members that are down', () => {
   it('are named, along with the consequence of another failure', () => {
     const [verdict] = diagnose(cluster([server(1), server(2), silentServer(3)]));
-    expect(verdict?.title).toBe('The cause was not found: m3 does not run');
+    expect(verdict?.title).toBe('The cause was not found: m3 is not running');
     expect(verdict?.evidence).toContain('if another member fails, the cluster accepts no writes');
   });
 
@@ -89,7 +89,7 @@ describe('members that are down', () => {
     const [verdict] = diagnose(cluster([server(1), server(2), lonely]));
     expect(verdict).toMatchObject({
       id: 'no-leader',
-      title: expect.stringMatching(/^m3 does not reach the other members/),
+      title: expect.stringMatching(/^m3 cannot reach the other members/),
     });
   });
 
@@ -282,7 +282,7 @@ it('a certificate shared by several servers is reported once, and a peer certifi
   });
   expect(diagnose(facts).map(({ title, next }) => [title, next[0]?.command])).toEqual([
     [
-      'The certificate of 10.0.0.1:2379, 10.0.0.2:2379 has expired, so clients refuse it',
+      'The certificate of 10.0.0.1:2379 and 10.0.0.2:2379 has expired, so clients refuse it',
       'kubeadm certs renew etcd-server',
     ],
     [

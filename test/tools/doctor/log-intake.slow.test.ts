@@ -184,7 +184,7 @@ describe('other programs', () => {
         'No problem found in the server log of m3, from 2026-01-01 00:00:00 up to 2026-01-01 00:10:00 UTC.',
         'There is no log of m1 and m2.',
         'To examine the cluster as it is now, add --endpoints.',
-        'Skipped 2500 files without a server log of etcd.',
+        'Skipped 2500 files without an etcd server log.',
       ),
     );
   });
@@ -384,7 +384,7 @@ it('a closed transaction is no damage', async () => {
   const report = await reportOf({
     log: text(startingRun(), 'panic: assertion failed: tx closed', 'go.etcd.io/bbolt._assert(...)'),
   });
-  expect(report).toMatch(/no sign of damaged data.*Then start m3/s);
+  expect(report).toMatch(/not a sign of damaged data.*Then start m3/s);
 });
 
 it('a removed member is no problem if a new one has taken its place', async () => {
@@ -476,7 +476,7 @@ describe('as an argument', () => {
       exitCode: 1,
       stdout: expect.stringContaining('Incomplete'),
     });
-    expect((await doctor(tarOf({ web: OTHERS }))).stderr).toContain('no server log of etcd');
+    expect((await doctor(tarOf({ web: OTHERS }))).stderr).toContain('no etcd server log');
   });
 
   it.each([
@@ -506,7 +506,7 @@ describe('as an argument', () => {
     });
     expect(await doctor(await archiveWith('web.log'))).toMatchObject({
       exitCode: 0,
-      stdout: expect.not.stringContaining('no line of etcd'),
+      stdout: expect.not.stringContaining('no etcd log lines'),
     });
   });
 

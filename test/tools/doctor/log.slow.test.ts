@@ -86,10 +86,7 @@ describe('a line of a log', () => {
   });
 
   it.each([
-    [
-      'etcd.service: Failed at step EXEC spawning /bin/etcd: No such file',
-      'its program is missing',
-    ],
+    ['etcd.service: Failed at step EXEC spawning /bin/etcd: No such file', 'its binary is missing'],
     [zap('info', 'received signal; shutting down'), 'was stopped by a signal'],
   ])('says why a lone member is gone: %s', async (line, title) => {
     const { doctor } = await stoppedMember();
@@ -101,7 +98,7 @@ describe('a line of a log', () => {
     const file = await write('log', '');
     await truncate(file, 2 ** 26);
     expect((await doctor([`--log=${file}`])).omissions).toEqual([
-      `${file}: it has no line of etcd`,
+      `${file}: it has no etcd log lines`,
     ]);
     await appendFile(file, FAILED);
     expect((await doctor([`--log=${file}`])).first?.id).toBe('data-emptied');

@@ -149,7 +149,7 @@ const FAULTS: readonly (readonly [string, Behaviour])[] = [
     (minute) => atNight(minute) && { ...SLOW, ...roundTrips(0.2) },
   ],
   [
-    'cp1 reached no quorum',
+    'cp1 had no quorum',
     (minute, name) => atNight(minute) && (name === 'cp1' ? { hasLeader: 0 } : 'down'),
   ],
 ];

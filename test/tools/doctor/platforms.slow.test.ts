@@ -143,7 +143,7 @@ describe('the data directory', () => {
 });
 
 it.each([
-  ['ExecStart=etcd FLAGS \\ \n --log-level=warn', 2, 'very last character'],
+  ['ExecStart=etcd FLAGS \\ \n --log-level=warn', 2, 'nothing after it'],
   ['ExecStart=etcd FLAGS\n --log-level=warn', 3, 'end the line above'],
   ['ExecStart=etcd \\\n FLAGS # note', 3, 'remove it'],
   ['ExecStart=etcd FLAGS\nExecStart=etcd FLAGS', 3, 'empty "ExecStart="'],
@@ -279,7 +279,9 @@ it('a file that is not understood does not stop the examination, but leaves it i
   const { all, omissions } = await doctor([
     `--settings=${await write('values.yaml', 'replicas: 3')}`,
   ]);
-  expect(omissions).toContainEqual(expect.stringContaining('values.yaml has no settings of etcd'));
+  expect(omissions).toContainEqual(
+    expect.stringContaining('values.yaml contains no etcd settings'),
+  );
   expect(all).toContain('"healthy":false');
 });
 

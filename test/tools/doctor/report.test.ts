@@ -24,7 +24,7 @@ describe('the report', () => {
 
   it('lists evidence and commands below each cause', () => {
     const facts = cluster([server(1), server(2), silentServer(3)]);
-    expect(reportText(facts, diagnose(facts))).toBe(`1. The cause was not found: m3 does not run
+    expect(reportText(facts, diagnose(facts))).toBe(`1. The cause was not found: m3 is not running
    - m3 at 10.0.0.3:2379: connection refused
    - m1 and m2 serve, and have all data
    - if another member fails, the cluster accepts no writes
@@ -36,12 +36,21 @@ describe('the report', () => {
 `);
   });
 
+  it.each([
+    [[2, 3], 'm2'],
+    [[3, 2, 1], 'm1 or m2'],
+    [[1, 2, 3, 4, 5], '2 of m1, m2, m4 and m5'],
+  ])('says which of the members %j m3 needs for quorum', async (numbers, needed) => {
+    const facts = await oneDirectory({ members: numbers.map((number) => member(number)) })();
+    expect(reportText(facts, diagnose(facts))).toContain(`For quorum, ${needed} must be running`);
+  });
+
   it('fits a terminal, except for its commands', () => {
     const facts = cluster([server(1), server(2), silentServer(3)]);
     const breakLines = (text: string, indentation: number) =>
       fillLines(text.split(' '), 40 - indentation);
     const text = reportText(facts, diagnose(facts), undefined, { breakLines });
-    expect(text).toMatch(/^1\. The cause was not found: m3 does not\n {3}run\n/);
+    expect(text).toMatch(/^1\. The cause was not found: m3 is not\n {3}running\n/);
     expect(text.split('\n').filter(({ length }) => length > 40)).toEqual([
       expect.stringMatching(/^ {5}journalctl .*:2379$/),
     ]);
@@ -53,7 +62,7 @@ describe('the report', () => {
     expect(reportText(facts, diagnose(facts))).not.toContain('\x1b');
     const coloured = reportText(facts, diagnose(facts), BASIC_COLOURS);
     expect(coloured).toContain(
-      '\x1b[31m1. "The cause was not found: m\\x1b[31m3 does not run"\x1b[39m',
+      '\x1b[31m1. "The cause was not found: m\\x1b[31m3 is not running"\x1b[39m',
     );
     expect(stripVTControlCharacters(coloured)).toBe(reportText(facts, diagnose(facts)));
   });

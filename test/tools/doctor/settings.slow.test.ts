@@ -117,7 +117,7 @@ describe('a manifest', () => {
   volumes: [{name: pki, hostPath: {path: ${root}}}]`;
       return (await doctor([`--settings=${await write('etcd.yaml', text)}`])).first?.title;
     };
-    expect(await title(root)).toContain('is in no volume of the pod');
+    expect(await title(root)).toContain('is not in any volume of the pod');
     expect(await title('/pki')).toContain(`no permission to read ${keyFile}`);
     await chmod(keyFile, 0o644);
     expect(await title('/pki')).toEqual(NOT_FOUND);
@@ -134,13 +134,10 @@ describe('a manifest', () => {
   });
 
   it.each([
-    [
-      'kind: Pod\nspec:\n  containers:\n  - {image: nginx, command: [nginx]}',
-      'no settings of etcd',
-    ],
+    ['kind: Pod\nspec:\n  containers:\n  - {image: nginx, command: [nginx]}', 'no etcd settings'],
     ['spec:\n  containers:\n\t- secret: hunter', 'line 3 is not YAML'],
     ['A=$B\n'.repeat(2001), 'more than 2000 variables'],
-    ['x'.repeat(2 ** 21), 'has over 1 MiB'],
+    ['x'.repeat(2 ** 21), 'is larger than 1 MiB'],
   ])('of no use is refused in one line (%#)', async (text, message) => {
     const { write, run } = await stoppedMember();
     const { stdout, stderr } = await run([`--settings=${await write('pod.yaml', text)}`]);

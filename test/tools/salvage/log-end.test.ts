@@ -39,8 +39,8 @@ it.each([
   ['within a record', TORN, found('database-damaged')],
   ['within a record', CUT, stored(8)],
   ['within a record', CUT, { database: {} }],
-  ['unused space', files(900, 900), stored(8)],
-  ['unused space', files(900, 900), { reader: { files: { brokenCopies: ['1.broken'] } } }],
+  ['preallocated space', files(900, 900), stored(8)],
+  ['preallocated space', files(900, 900), { reader: { files: { brokenCopies: ['1.broken'] } } }],
   ['is full', files(64e6, 64e6), {}],
 ])('the end of a log is in doubt: %s (%#)', (reason, outline, member) => {
   expect(reasonOf(outline, member)).toContain(reason);

@@ -333,7 +333,7 @@ async function check(
     unnamed.filter((key) => refuted.includes(key) && !isAdmitted(key)),
   );
 
-  assert(isHit.includes(true) || !stdout.includes('pages of different times'), stdout);
+  assert(isHit.includes(true) || !stdout.includes('pages from different points in time'), stdout);
   const isOdd = stdout.includes('names a revision that its key never had');
   assert(mayHide || !isOdd, stdout);
   if (report.exact && !isOdd) assert.equal(report.revision, record.revision, stdout);

@@ -18,7 +18,7 @@ it.each([
   ['k=1 k=2 k2=1', 'revert k --start-rev=3 -y', 0, 'k=1', /^Warning: .*"k2"; --exact.*\n$/],
   ['k=1 k=2 k2=1', 'revert k --prefix --start-rev=3 -y', 0, 'k=1', /^$/],
   ['k=1 k=2 k2=1', 'revert k --rev=3 -y', 0, 'k=1 k2=1', /^$/],
-  ['k=1', 'revert k --prefix --exact -y', 128, 'k=1', /exclude/],
+  ['k=1', 'revert k --prefix --exact -y', 128, 'k=1', /mutually exclusive/],
   ['k=1', 'revert --prefix --rev=2 -y', 128, 'k=1', /needs a key/],
   ['k=1 k k=2 k2=1 k k2', 'undelete k -y', 0, 'k=2', /^$/],
   ['k=1 k k=2', 'undelete k', 7, 'k=2', /exists again/],
@@ -47,7 +47,7 @@ it.each([
     const result = await run(line);
     // The keys of a history are written in one burst, and so look like one action.
     const others = result.stderr.replace(
-      /^Warning: .* done more.*\n( {2}.*\n)+to include it: .*\n/m,
+      /^Warning: .* seems to include changes.*\n( {2}.*\n)+to include it: .*\n/m,
       '',
     );
     expect({ ...result, stderr: others }).toMatchObject({

@@ -146,7 +146,7 @@ it.each([
 it.each([
   [TERMINATING, 4, 'written', 'marked'],
   [TERMINATING, undefined, 'unchanged', 'marked'],
-  [ANOTHER, 4, 'written', 'made again'],
+  [ANOTHER, 4, 'written', 'recreated'],
 ])('a deletion that leaves %j at revision %s is %s', async (left, revision, result, reason) => {
   const { apply, apiServer, served, put } = await scene();
   served.mockImplementation(async (_change, onRevision) => {

@@ -25,11 +25,11 @@ const REMEDIES: Readonly<Record<string, string>> = {
   ENOSPC: 'free some space, then start the server again',
   EDQUOT: 'free some space or raise the disk quota of this user, then start the server again',
   EROFS: 'mount it for writing; after a disk error the system makes it read-only (see its log)',
-  EIO: 'the disk or its connection is faulty (see the log of the system)',
+  EIO: 'the disk or its connection is faulty (see the system log)',
   EFBIG: 'raise the limit on the size of files (ulimit -f)',
   EMFILE: 'raise the limit on open files (ulimit -n)',
-  EACCES: 'the user that runs the server needs the right to write there',
-  EPERM: 'the user that runs the server needs the right to write there',
+  EACCES: 'the user that runs the server needs write permission there',
+  EPERM: 'the user that runs the server needs write permission there',
 };
 
 /** Returns Go's text for a failed file operation: `open <path>: no such file or directory`. */

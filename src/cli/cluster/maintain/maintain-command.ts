@@ -135,7 +135,7 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
     const signal = abortedBySignals();
     const label = (at: number): string => `${at + 1}/${steps.length}`;
     signal.addEventListener('abort', () =>
-      this.terminal.error('Stopping after this step. Press Ctrl-C again to end at once.\n'),
+      this.terminal.error('Stopping after this step. Press Ctrl-C again to exit immediately.\n'),
     );
     const results: StepResult[] = [];
     const onStep = (step: Step): void => {

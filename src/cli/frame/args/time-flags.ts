@@ -9,7 +9,7 @@ import { type Moment, parseMoment } from '../../../tools/sources/time/moment.js'
 import { badArguments, toolFailure } from '../../exit.js';
 
 export const TIME_FORMS =
-  '10m (ago), 14:05 (today), yesterday or 2026-01-31T12:00:00Z; without a zone in local time';
+  '10m (ago), 14:05 (today), yesterday or 2026-01-31T12:00:00Z; in local time unless a zone is given';
 
 /** Declares a flag whose value is a time. */
 export function timeFlag(description: string) {
@@ -56,6 +56,6 @@ export function periodOf(flags: { readonly since: string; readonly until: string
 export function requireAtMostOne(given: ReadonlySet<string>, ...groups: string[][]): void {
   for (const group of groups) {
     const [one, other] = group.filter((name) => given.has(name));
-    if (other !== undefined) throw badArguments(`--${one} and --${other} exclude each other`);
+    if (other !== undefined) throw badArguments(`--${one} and --${other} are mutually exclusive`);
   }
 }

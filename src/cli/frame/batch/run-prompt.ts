@@ -44,7 +44,7 @@ async function readAndRun(options: PromptOptions, runner: LineRunner): Promise<n
   const lines = new TypedLines(invocation, input);
   const cluster = clusterName(input, terminal.environment);
   const prompt = `${cluster === undefined ? program : shownText(cluster)}> `;
-  terminal.error('Tab completes commands and keys, "help" lists the commands, and Ctrl-D ends.\n');
+  terminal.error('Tab completes commands and keys, "help" lists the commands, and Ctrl-D exits.\n');
   let exitCode: number = ExitCode.Success;
   for (;;) {
     const line = await lines.next(prompt, history.lines);
@@ -78,7 +78,8 @@ function runLine(
       runner.closeClients();
     });
     const code = (await runner.start(line))?.exitCode;
-    if (signal.aborted && code === ExitCode.Success) terminal.error('It has run to its end.\n');
+    if (signal.aborted && code === ExitCode.Success)
+      terminal.error('The command ran to completion.\n');
     return signal.aborted ? EXIT_BY_CTRL_C : code;
   });
 }

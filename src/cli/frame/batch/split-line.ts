@@ -126,7 +126,7 @@ function readWord(line: string, start: number): { word: string; bare: string; en
       word += unescapeAnsi(line.slice(at + 2, end));
       at = end;
     } else if (line.startsWith('$"', at)) {
-      throw new LineError('$"..." is shell syntax for a translation, which batch does not have');
+      throw new LineError('$"..." is shell syntax for a translation, which batch does not support');
     } else {
       PLAIN.lastIndex = at;
       const plain = PLAIN.exec(line)?.[0] ?? character;
@@ -214,7 +214,9 @@ function syntaxAtStart([first = '', second = '']: readonly string[]): string | u
   // `wait` is both a shell's built-in and an etcdkit command. The shell's takes only ids of
   // processes and jobs, so with any other argument the line means ours.
   if (first === 'wait' && !/^%?\d*$/.test(second)) return undefined;
-  return SHELL_WORDS.has(first) ? `"${first}" belongs to the shell, and batch is none` : undefined;
+  return SHELL_WORDS.has(first)
+    ? `"${first}" is a shell keyword or builtin, and batch is not a shell`
+    : undefined;
 }
 
 /** Returns the text between the first opening and the last closing character. */
@@ -224,5 +226,5 @@ function enclosed(text: string, opening: string, closing: string): string {
 }
 
 function refusal(text: string, meaning: string): string {
-  return `"${text}" is shell syntax for ${meaning}, which batch does not have; if it is text, put it in single quotes`;
+  return `"${text}" is shell syntax for ${meaning}, which batch does not support; if it is text, put it in single quotes`;
 }

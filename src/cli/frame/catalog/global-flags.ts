@@ -12,7 +12,7 @@ function formatFlag(formats: readonly string[]) {
 /** Flags that every client command accepts, before or after the command word. */
 export const GLOBAL_FLAGS = {
   endpoints: valueFlag('strings', '127.0.0.1:2379', 'addresses of the members to connect to'),
-  debug: boolFlag('write debug messages of the client to stderr'),
+  debug: boolFlag("write the client's debug messages to stderr"),
   'write-out': formatFlag(OUTPUT_FORMATS),
   hex: boolFlag('show keys and values in hexadecimal'),
   'dial-timeout': valueFlag('duration', '2s', 'how long to wait for a connection'),
@@ -53,7 +53,7 @@ export const GLOBAL_FLAGS = {
   'insecure-skip-tls-verify': boolFlag(
     'skip verification of the server certificate (insecure, only for tests)',
   ),
-  cert: valueFlag('string', '', 'file with the certificate that the client shows to the server'),
+  cert: valueFlag('string', '', 'file with the certificate that the client presents to the server'),
   key: valueFlag('string', '', 'file with the private key for --cert'),
   cacert: valueFlag('string', '', "file with the CAs that may sign the server's certificate"),
   'auth-jwt-token': valueFlag(

@@ -225,7 +225,7 @@ export const GROUPS: Readonly<Record<string, GroupCommand>> = {
     section: 'Key-value commands',
   },
   maintain: {
-    summary: 'Maintenance of a whole cluster',
+    summary: 'Defragments a whole cluster, and recovers space',
     usage: 'maintain <subcommand>',
     section: maintenance,
   },

@@ -84,8 +84,8 @@ export function Incidents({ health, overview, query }: ViewProps & { readonly he
             {chosen.isTimed && <h3>Changes of that period</h3>}
             {overview.kind === 'logs' ? (
               <p class="note">
-                Server logs and metrics have no changes of keys. Add --endpoints or --from to see
-                them.
+                Server logs and metrics do not record changes to keys. Add --endpoints or --from to
+                see them.
               </p>
             ) : (
               chosen.isTimed && <ChangesDuring incident={chosen} prefix={overview.prefix} />

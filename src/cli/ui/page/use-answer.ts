@@ -4,7 +4,7 @@ import { formatQuery, type Query } from './query.js';
 
 const STOPPED: Failure = {
   message: 'etcdkit ui does not answer.',
-  hint: 'If it has ended, start it again and open the new address.',
+  hint: 'If it has exited, start it again and open the new address.',
 };
 
 /**

@@ -79,7 +79,7 @@ function verdict(members: readonly Labelled[], ranges: readonly ComparedRange[])
     `The WALs diverge at entry ${first.from}${agreesBefore ? '' : ' or earlier'}.`,
     haveDifferentHistories(members, ranges)
       ? 'Different entries are committed at one index, so the members have different histories, as after a restore or --force-new-cluster.'
-      : 'No two sides are known to be committed. A leader overwrites uncommitted entries.',
+      : 'At most one side is known to be committed. A leader overwrites uncommitted entries.',
   ];
 }
 

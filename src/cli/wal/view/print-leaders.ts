@@ -79,7 +79,7 @@ function remarks(terms: readonly LedTerm[]): string[] {
   const found: string[] = [];
   if (terms.some(({ leader }) => leader === undefined))
     found.push(
-      'unknown: these files show no majority. The data directories of further members may.',
+      'unknown: these files show no majority. Adding the data directories of more members may help.',
     );
   if (terms.some(({ leader, isCertain }) => leader !== undefined && !isCertain))
     found.push('probably: the files do not show which members had a vote in that election.');

@@ -92,13 +92,13 @@ async function filesSentence({ log, files }: Parts): Promise<string> {
   const [first] = needed;
   const all = files.files.length;
   if (first === undefined)
-    return 'No .snap file fits this WAL; "etcdkit verify" says whether the member can start.';
-  if (all === 1) return 'A start needs the only WAL file.';
+    return 'No .snap file matches this WAL; "etcdkit verify" says whether the member can start.';
+  if (all === 1) return 'There is one WAL file, which the member needs to start.';
   const share =
     needed.length === all
       ? `all ${all} WAL files`
       : `${needed.length} of ${all} WAL files, from ${first.name} on`;
-  return `A start needs ${share}. ${purgeSentence(needed.length, all)}`;
+  return `To start, the member needs ${share}. ${purgeSentence(needed.length, all)}`;
 }
 
 /** No file records the two flags, so this only says which of them holds the oldest file. */

@@ -98,7 +98,7 @@ export function sshPublicKey(text: string): string {
   return sshpk.parsePrivateKey(text, 'pem').toPublic().toString('ssh');
 }
 
-const INVALID = 'it is no valid SSH key';
+const INVALID = 'it is not a valid SSH key';
 const WRONG_PASSPHRASE = 'the passphrase of the SSH key is wrong';
 
 /** Runs a parser of sshpk, and replaces its error, whose message may quote the secret key. */
@@ -112,7 +112,7 @@ function parsed<Key>(parse: () => Key, message = INVALID): Key {
 
 function supported(key: sshpk.Key): sshpk.Key {
   if (key.type === 'ed25519' || (key.type === 'rsa' && key.size >= MIN_RSA_BITS)) return key;
-  throw new Error(`age takes SSH keys of Ed25519, and of RSA with ${MIN_RSA_BITS} bits or more`);
+  throw new Error(`age supports Ed25519 SSH keys, and RSA keys with ${MIN_RSA_BITS} bits or more`);
 }
 
 function partOf(key: sshpk.Key | sshpk.PrivateKey, name: string): Buffer {

@@ -222,7 +222,7 @@ function renewRoots(
       const refusal = (reason: string): ToolError =>
         new ToolError('failed', `cannot renew the authority in ${name}: ${reason}`);
       if (!isSelfIssued(certificate)) throw refusal('another authority has signed it');
-      if (certificate.isCa !== true) throw refusal('its certificate is of version 1');
+      if (certificate.isCa !== true) throw refusal('its certificate is X.509 version 1');
       if (authority === undefined) throw refusal('its key is not among the files');
       if (renewed.get(identity) !== authority) continue;
       const der = reissueCertificate(authority.certificate, authority, newTerm(days, nowMillis));

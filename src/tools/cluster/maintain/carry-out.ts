@@ -225,10 +225,10 @@ class Worker {
       const slowest = states.reduce((a, b) => (b.appliedIndex < a.appliedIndex ? b : a));
       const hasAdvanced = slowest.appliedIndex > catchUp.reachedIndex;
       catchUp.reachedIndex = Math.max(catchUp.reachedIndex, slowest.appliedIndex);
-      if (leader !== this.#leader) return 'the former leader still leads';
+      if (leader !== this.#leader) return 'the leader has not changed';
       if (slowest.appliedIndex >= catchUp.targetIndex) return undefined;
       if (hasAdvanced) catchUp.progressMillis = clock.monotonicMillis();
-      return `${slowest.name} does not catch up with the other members`;
+      return `${slowest.name} is not catching up with the other members`;
     } catch (error) {
       const mayPass =
         error instanceof UnhealthyClusterError && !(error instanceof LeaderChangedError);

@@ -181,7 +181,7 @@ export async function fullMembers(
   const corrupt = named.find(({ alarm }) => alarm === AlarmType.CORRUPT);
   if (corrupt !== undefined) {
     throw new UnhealthyClusterError(
-      `${corrupt.name} has the alarm CORRUPT: its keys differ from those of the other members`,
+      `${corrupt.name} has a CORRUPT alarm: its keys differ from those of the other members`,
     );
   }
   return named.filter(({ alarm }) => alarm === AlarmType.NOSPACE).map(({ name }) => name);

@@ -50,7 +50,7 @@ export function decodeCheckpoint(settings: Settings, key: Buffer, value: Buffer)
     typeof destinationPrefix !== 'string'
   ) {
     throw new MirrorError(
-      `the key ${quoteGo(key)} of the destination is no checkpoint that this version can read`,
+      `the key ${quoteGo(key)} of the destination is not a checkpoint that this version can read`,
       'give --checkpoint a key that is not in use',
     );
   }

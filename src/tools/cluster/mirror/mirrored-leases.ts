@@ -299,7 +299,7 @@ function renewLeases(
         call?.cancel();
       },
       onClose: (error: RpcError | undefined) =>
-        reject(error ?? new CallError(GrpcCode.Unavailable, 'the stream of renewals has ended')),
+        reject(error ?? new CallError(GrpcCode.Unavailable, 'the keep-alive stream has ended')),
     };
     caller
       .bidiStream(SERVICES.lease.leaseKeepAlive, { ...options, requireLeader: true }, listener)

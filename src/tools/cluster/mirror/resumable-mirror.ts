@@ -316,7 +316,7 @@ export class ResumableMirror {
     }
     if (key.length === 0) {
       throw new MirrorError(
-        'the source has a key that is equal to --prefix, and nothing is left of it',
+        'the source has a key that is equal to --prefix, so its name would be empty at the destination',
         'use --dest-prefix instead of --no-dest-prefix',
       );
     }

@@ -115,7 +115,7 @@ export async function writeClusterFiles(plan: ClusterPlan): Promise<WrittenClust
     );
   }
   if (members.length % 2 === 0) {
-    warnings.push(`${members.length} members survive no more failures than ${members.length - 1}`);
+    warnings.push(`${members.length} members tolerate no more failures than ${members.length - 1}`);
   }
   const distinct = new Set(warnings.filter((warning) => warning !== undefined));
   plan.signal?.throwIfAborted();

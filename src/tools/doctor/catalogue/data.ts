@@ -33,7 +33,7 @@ export const DATA_VERDICTS = {
   },
   'data-empty': {
     severity: 'critical',
-    summary: 'A directory has no data, as after a failed join, and nothing tells why',
+    summary: 'A directory has no data, as after a failed join, and the cause is unknown',
     remedy: 'runs the doctor with more evidence',
   },
   'data-copied': {
@@ -66,7 +66,7 @@ export const DATA_VERDICTS = {
   },
   'history-damaged': {
     severity: 'warning',
-    summary: "An old file of an etcdkit member's WAL is damaged, which a start does not read",
+    summary: 'An etcdkit member has a damaged old WAL file, which it does not read at startup',
     remedy: 'starts the member',
   },
 } satisfies Declarations;

@@ -26,7 +26,7 @@ export const MEMBERSHIP_VERDICTS = {
   },
   'member-not-added': {
     severity: 'critical',
-    summary: 'A member that is to join was not added',
+    summary: 'A joining member was not added to the cluster first',
     remedy: 'adds it',
   },
   'member-never-started': {
@@ -37,13 +37,13 @@ export const MEMBERSHIP_VERDICTS = {
   'initial-cluster-differs': {
     severity: 'critical',
     summary:
-      '`--initial-cluster` or `--initial-cluster-state` of a member without data does not fit the running members',
+      '`--initial-cluster` or `--initial-cluster-state` of a member without data does not match the running members',
     remedy: 'sets both',
   },
   'other-cluster': {
     severity: 'critical',
     summary:
-      'A member, its directory or an endpoint belongs to another cluster than most running members, or than the directories of the others',
+      'A member, its directory or an endpoint belongs to a different cluster than most running members, or than the directories of the others',
     remedy: 'replaces the member, and keeps its old data',
   },
   'not-a-member': {

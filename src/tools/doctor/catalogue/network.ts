@@ -25,7 +25,7 @@ export const NETWORK_VERDICTS = {
   },
   'peer-url-differs': {
     severity: 'critical',
-    summary: 'A member has another peer URL than the cluster knows',
+    summary: "A member's peer URL differs from the one in the member list",
     remedy: 'runs `member update`',
   },
   'scheme-differs': {

@@ -4,7 +4,7 @@ import type { Declarations } from './declaration.js';
 export const OPERATION_VERDICTS = {
   'server-error': {
     severity: 'critical',
-    summary: 'A member reports an error or alarm that no rule knows',
+    summary: 'A member reports an error or alarm that no rule covers',
     remedy: 'lists the alarms',
   },
   'invalid-limits': {

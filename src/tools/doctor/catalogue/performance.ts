@@ -4,7 +4,7 @@ import type { Declarations } from './declaration.js';
 export const PERFORMANCE_VERDICTS = {
   'apply-lags': {
     severity: 'critical',
-    summary: 'Over 5,000 committed entries wait to be applied, so writes are refused',
+    summary: 'Over 5,000 committed entries are waiting to be applied, so writes are refused',
     remedy: 'measures the disk',
   },
   'slow-disk': {
@@ -39,7 +39,7 @@ export const PERFORMANCE_VERDICTS = {
   },
   'limit-refusals': {
     severity: 'warning',
-    summary: 'A rule of the limits file refused requests of other clients while the doctor looked',
+    summary: 'A rule in the limits file refused requests of other clients during the examination',
     remedy: 'names the rule, and lists the clients',
   },
   'member-paused': {
@@ -88,12 +88,12 @@ export const PERFORMANCE_VERDICTS = {
   },
   'slow-requests': {
     severity: 'warning',
-    summary: 'Requests are slow, and the evidence does not decide why',
-    remedy: 'names the candidates, and the measurement that decides',
+    summary: 'Requests are slow, and the evidence does not show why',
+    remedy: 'names the candidates, and the measurement that tells them apart',
   },
   'failing-requests': {
     severity: 'warning',
-    summary: 'Ten requests or proposals, and 5% of all requests, failed while the doctor looked',
+    summary: 'Ten requests or proposals, and 5% of all requests, failed during the examination',
     remedy: 'says where the errors are',
   },
   'slow-watchers': {

@@ -17,28 +17,28 @@ export const START_VERDICTS = {
     severity: 'critical',
     summary:
       "A certificate, key or directory is missing, in no volume of the pod, mounted read-only, or inaccessible to the member's user, or a key does not match its certificate",
-    remedy: 'gives it to the user, or replaces it',
+    remedy: 'changes its owner, or replaces it',
   },
   'directory-unused': {
     severity: 'critical',
     summary:
-      'The member is started on another directory than the one that was restored or has its data, or with a wrong `--wal-dir`',
+      'The member is started on a different directory than the one that was restored or has its data, or with a wrong `--wal-dir`',
     remedy: 'corrects `--data-dir` or the `hostPath`',
   },
   'port-in-use': {
     severity: 'critical',
-    summary: "Another program has the member's port",
+    summary: "Another program is using the member's port",
     remedy: 'stops that program',
   },
   'address-not-local': {
     severity: 'critical',
-    summary: 'The member is to listen at an address that its machine lacks',
+    summary: 'The member is configured to listen on an address that its machine lacks',
     remedy: 'corrects the URLs',
   },
   'version-step': {
     severity: 'critical',
     summary:
-      'A member is older than its cluster, or over one minor version ahead; or etcd 3.6 meets keys of the v2 API',
+      'A member is older than its cluster, or over one minor version ahead; or etcd 3.6 finds v2 keys',
     remedy: "returns to the cluster's version",
   },
 } satisfies Declarations;

@@ -60,7 +60,7 @@ export async function requireDataDirectory(
   mayBeEmpty: boolean,
 ): Promise<void> {
   if ((await fs.stat(path))?.isDirectory !== true) {
-    const message = `${path}: no such directory, and no endpoint like 127.0.0.1:2379`;
+    const message = `${path}: no such directory, and not an endpoint like 127.0.0.1:2379`;
     throw new ToolError('invalid-argument', message);
   }
   // The root of a new ext4 file system has the directory lost+found.
@@ -163,7 +163,7 @@ async function basicFacts(fs: Fs, place: MemberPlace): Promise<DirectoryFacts> {
     return { ...unread, isEmpty: true, lacksMemberDirectory: true };
   }
   if (!isKeptDirectoryName(basename(resolve(path)))) return unread;
-  const note = `${path} is the copy of its old files that a member kept when it recovered its log. Start no server on it, and delete it once the member serves. \`etcdkit verify\` shows its damage`;
+  const note = `${path} is the copy of its old files that a member kept when it recovered its log. Do not start a server on it, and delete it once the member is serving. \`etcdkit verify\` shows its damage`;
   return { ...unread, freeBytes: undefined, isKeptCopy: true, notes: [note] };
 }
 
@@ -274,11 +274,11 @@ async function factsOfStopped(
 function fileNotes({ reader }: OpenMember, path: string, place: DirectoryPlace): string[] {
   const notes = (reader?.files.brokenCopies ?? []).map(
     (copy) =>
-      `a start has cut off the log and kept ${copy}; \`etcdkit salvage\` tells whether that has acknowledged writes`,
+      `the WAL was truncated at startup, and the original was kept as ${copy}; \`etcdkit salvage\` shows whether that contains acknowledged writes`,
   );
   if (!place.isOwnerCertain && place.foreignFiles.length > 0) {
     notes.push(
-      `root owns the files in ${path}, but not that directory; if the member does not run as root, give them to its user with chown`,
+      `root owns the files in ${path}, but not that directory; if the member does not run as root, chown them to its user`,
     );
   }
   return notes;

@@ -48,12 +48,12 @@ export async function examineLogs(
   const withoutEtcd = intake.withoutEtcd.filter((path) => !optional.includes(path));
   const wrong = presumed.find((path) => withoutEtcd.includes(path));
   if (wrong !== undefined) {
-    const message = `${wrong}: it has no server log of etcd, and is not the data directory of a member`;
+    const message = `${wrong}: it has no etcd server log, and is not the data directory of a member`;
     throw new ToolError('invalid-argument', message);
   }
   for (const text of account.remarks) omissions.add(text);
   for (const path of withoutEtcd) {
-    omissions.add(`${path === '-' ? 'the log' : path}: it has no line of etcd`, !areImplied);
+    omissions.add(`${path === '-' ? 'the log' : path}: it has no etcd log lines`, !areImplied);
   }
   for (const text of account.unreadTexts) {
     omissions.add(shortened(withoutSecrets(text, secrets), MAX_OMISSION_CHARACTERS), true);

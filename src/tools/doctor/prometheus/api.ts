@@ -143,10 +143,10 @@ export class PrometheusApi {
     if (error) return this.#quoted(error);
     if (location !== undefined) {
       const target = this.#quoted(location.replace(/(\/api\/v1\/|[?#]).*/s, ''));
-      return `it redirects to ${target}, and the doctor follows no redirect`;
+      return `it redirects to ${target}, and the doctor does not follow redirects`;
     }
     if (status === 429 || status >= 500) return `HTTP status ${status}`;
-    return `the answer (HTTP status ${status}) is not that of Prometheus' API; check the scheme, port and path prefix of the URL`;
+    return `the answer (HTTP status ${status}) is not from the Prometheus API; check the scheme, port and path prefix of the URL`;
   }
 
   /** A proxy may repeat the request's headers in its error. */

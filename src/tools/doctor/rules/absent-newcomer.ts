@@ -1,9 +1,10 @@
+import { listText } from '../../../base/list-text.js';
 import { OTHER_FLAGS, startCommand } from '../advice.js';
 import type { MemberFacts } from '../facts.js';
 import { platformOf } from '../platform.js';
 import { procedure } from '../procedure.js';
 import { setSteps, startStep } from '../settings-advice.js';
-import { hasLeader, isExplained, listText, type Subject, subjectsOf } from '../subjects.js';
+import { hasLeader, isExplained, type Subject, subjectsOf } from '../subjects.js';
 import { OBSERVED, type Step, type SymptomRule } from '../verdict.js';
 
 /**
@@ -45,7 +46,7 @@ export const absentNewcomer: SymptomRule = (facts, causes) => {
       members: voters.map(({ name }) => name),
       title: `${listText(started.map(({ name }) => name))} cannot serve without the member at ${urls}, which was added but has never started`,
       evidence: [
-        `the cluster has ${voters.length} voters since then, and needs ${Math.floor(voters.length / 2) + 1} of them`,
+        `the cluster now has ${voters.length} voters, and needs ${Math.floor(voters.length / 2) + 1} of them`,
         'without a majority, `member remove` and `member update` fail too',
       ],
       next: [procedure(['remove'], steps)],
@@ -61,7 +62,7 @@ function forceSteps(survivor: Subject, member: MemberFacts): readonly Step[] {
   const { name, settings, directory, condition } = survivor;
   const [force] = setSteps(survivor, 'force-new-cluster', 'true');
   const undo: Step = {
-    text: `Once ${name} serves, remove --force-new-cluster again: at each start it drops all other members`,
+    text: `Once ${name} is serving, remove --force-new-cluster again: it drops all other members on every restart`,
     member: name,
     change: { setting: 'force-new-cluster', value: null, file: force?.change?.file },
   };

@@ -4,6 +4,7 @@
  * the way.
  */
 
+import { listText } from '../../../base/list-text.js';
 import { clusterCommand } from '../advice.js';
 import type { Facts, PortFacts } from '../facts.js';
 import { knownMembers } from '../member-settings.js';
@@ -14,7 +15,6 @@ import type { SettingsFacts } from '../start-facts.js';
 import {
   hasLeader,
   isMemberPort,
-  listText,
   portsAt,
   type Subject,
   type SubjectRule,
@@ -148,7 +148,7 @@ function listenVerdict(
     side === 'client' && setting ? listened.filter((each) => !receives(wanted, each, {})) : [];
   return {
     id: 'not-listening',
-    title: `${subject.name} listens at ${listened.join(', ')}, but ${side === 'peer' ? 'the other members' : 'clients'} expect it at ${url}`,
+    title: `${subject.name} listens at ${listText(listened)}, but ${side === 'peer' ? 'the other members' : 'clients'} expect it at ${url}`,
     evidence: [setting ? settingText(setting) : `${settings.home.file} does not set --${name}`],
     next: [...setSteps(subject, name, [...kept, wanted].join()), startStep(subject, 'restart')],
   };
@@ -191,7 +191,7 @@ function movedMember(
     title: `${subject.name} has moved to ${advertised.join()}, but the other members still dial its old peer URL, ${url}`,
     evidence: [
       ...(written ? [settingText(written)] : []),
-      'that setting counts only at the first start',
+      'that setting only takes effect when the member first starts',
       ...linkTexts(facts, subject),
     ],
     next: [...updateSteps(subject, advertised, facts), ...(hasLeader(facts) ? [] : [{ text }])],
@@ -230,7 +230,7 @@ function notListening(
   });
   const names = alike.map(({ name }) => name);
   const more: Step = {
-    text: `Look for the same on ${listText(names)}, whose peer URLs refuse connections too`,
+    text: `Check for the same problem on ${listText(names)}, whose peer URLs refuse connections too`,
     optional: true,
   };
   return {
@@ -246,14 +246,14 @@ function blockedPeerPort(subject: Subject, port: PortFacts, facts: Facts): reado
   const obstacle = obstacleAt(port, subject.name);
   if (obstacle === undefined || !isBlockedForMembersToo(subject, port, facts)) return [];
   const withSettings: Step = {
-    text: 'With its settings, on its machine, the doctor names the line to change',
+    text: 'To find the line to change, run the doctor on its machine with its settings',
     command: 'etcdkit doctor --settings=FILE',
     optional: true,
   };
   return [
     {
       id: 'peer-unreachable',
-      title: `${subject.name} runs, but the other members cannot reach it: ${obstacle.problem}`,
+      title: `${subject.name} is running, but the other members cannot reach it: ${obstacle.problem}`,
       evidence: linkTexts(facts, subject),
       next: [{ text: obstacle.remedy }, ...(subject.settings ? [] : [withSettings])],
     },
@@ -295,7 +295,7 @@ function obstacleAt(
     return { problem: `${url} is a client port`, remedy };
   }
   const { host = url, port } = urlParts(url) ?? {};
-  const listen = `Let ${name} listen there (--listen-peer-urls), and open the port ${port} in firewalls between the members`;
+  const listen = `Make ${name} listen there (--listen-peer-urls), and open port ${port} in firewalls between the members`;
   switch (state) {
     case 'closed':
       return { problem: `nothing listens at ${url}, or a firewall refuses it`, remedy: listen };
@@ -307,7 +307,7 @@ function obstacleAt(
     case 'unresolved':
       return {
         problem: `the name ${host} does not resolve`,
-        remedy: `Let ${host} resolve on all members' machines, by DNS or /etc/hosts`,
+        remedy: `Make sure that ${host} resolves on all members' machines, through DNS or /etc/hosts`,
       };
     case 'foreign':
       return { problem: `another program answers at ${url}, as ${detail}`, remedy: listen };

@@ -4,6 +4,7 @@
  */
 
 import { counted } from '../../../base/counted.js';
+import { listText } from '../../../base/list-text.js';
 import { shellWord } from '../../../base/shell-word.js';
 import type { CertificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import { commandLine } from '../advice.js';
@@ -90,7 +91,7 @@ export const expiringCertificates: Rule = (facts) =>
   usedCertificates(facts).flatMap((used) => {
     const { daysLeft } = used.certificate;
     if (daysLeft < 0 || daysLeft >= WARNING_DAYS) return [];
-    const title = `The certificate of ${used.endpoints.join(', ')} expires in ${counted(daysLeft, 'day')}`;
+    const title = `The certificate of ${listText(used.endpoints)} expires in ${counted(daysLeft, 'day')}`;
     return verdict('certificate-expires', title, used);
   });
 
@@ -152,7 +153,7 @@ function usedCertificates(facts: Facts): readonly UsedCertificate[] {
 function expired(used: UsedCertificate): readonly Verdict[] {
   const { endpoints, isForPeers } = used;
   const clients = isForPeers ? 'the other members' : 'clients';
-  const title = `The certificate of ${endpoints.join(', ')} has expired, so ${clients} refuse it`;
+  const title = `The certificate of ${listText(endpoints)} has expired, so ${clients} refuse it`;
   return verdict('certificate-expired', title, used);
 }
 
@@ -205,7 +206,7 @@ function renewal({ certificate, isForPeers, users }: UsedCertificate): readonly 
     return [{ text: 'Renew it on that machine', command }];
   }
   const ifKubeadm: Step = {
-    text: 'Only if kubeadm has set up that machine, renew it there in place of the next step',
+    text: 'Only if kubeadm has set up that machine, renew it there and skip the next step',
     command: `kubeadm certs renew ${isForPeers ? 'etcd-peer' : 'etcd-server'}`,
     optional: true,
   };

@@ -39,7 +39,7 @@ export const largeReads: Rule = (facts) =>
         premises: [OBSERVED],
         title: isEvident
           ? 'A client reads very large ranges at once'
-          : 'Clients read very much, probably large ranges among many small reads',
+          : 'Clients read a lot of data, probably large ranges among many small reads',
         evidence: [
           `${serverName(facts, server)} sent ${humanizeBytes(bytes)} in ${counted(responses, 'response')} within ${metrics.seconds.toFixed(1)} s`,
           ...signs,
@@ -158,10 +158,10 @@ export const runawayWatcher: Rule = (facts) =>
         id: 'runaway-watcher',
         premises: [OBSERVED],
         title: isGrowing
-          ? 'A client opens ever more watches'
+          ? 'A client keeps opening more watches'
           : 'A client opens and closes watches all the time',
         evidence: [
-          `${serverName(facts, server)}: ${open} watches are open, and ${Math.round(perSecond)} requests for watches arrive each second`,
+          `${serverName(facts, server)}: ${open} watches are open, and ${Math.round(perSecond)} watch requests arrive each second`,
         ],
         next: [
           ...clientSteps(server, ({ sentBytes }) => sentBytes),

@@ -1,3 +1,4 @@
+import { listText } from '../../../base/list-text.js';
 import type { ClockOffset, Facts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import type { Rule } from '../verdict.js';
@@ -23,14 +24,12 @@ export const clocks: Rule = (facts) => {
       id: 'clock-differs',
       title: `The clock of ${name} is ${durationText(Math.abs(seconds))} ${direction}`,
       evidence: [
-        `the clocks of ${agreeing(right.offset)
-          .map((each) => each.name)
-          .join(', ')} agree`,
+        `the clocks of ${listText(agreeing(right.offset).map((each) => each.name))} agree`,
         'certificates and tokens can be refused, and times in logs are misleading',
       ],
       next: [
         {
-          text: `Set the clock of ${name} from the network, on that machine`,
+          text: `Synchronize the clock of ${name} with NTP. Run this on that machine`,
           command: 'timedatectl set-ntp false && timedatectl set-ntp true',
         },
       ],

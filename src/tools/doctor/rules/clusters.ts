@@ -4,6 +4,7 @@
  * restored from a snapshot while the others went on.
  */
 
+import { listText } from '../../../base/list-text.js';
 import { clusterCommand } from '../advice.js';
 import type { Facts, MemberFacts, PortFacts, ServerFacts } from '../facts.js';
 import { answering, isDown, nameOf } from '../member-state.js';
@@ -62,7 +63,7 @@ function strangerText(server: ServerFacts): string {
 
 function examinedClusterText(facts: Facts): string {
   const [server] = answering(facts);
-  const names = facts.members.map(nameOf).join(', ');
+  const names = listText(facts.members.map(nameOf));
   const revision = server === undefined ? '' : ` at revision ${server.status?.revision}`;
   return `the cluster of ${names} is ${facts.clusterId}${revision}`;
 }
@@ -91,7 +92,7 @@ const memberOfOtherCluster: SubjectRule = (subject, facts) => {
   const hasOwnWrites = (server?.stranger?.status.revision ?? directory?.revision ?? 0) > 1;
   const cause = directory?.isFreshlyRestored
     ? 'a restore makes a new cluster, which the other members refuse'
-    : 'this follows a start without data that did not join, a restore of one member, or --force-new-cluster';
+    : 'this happens when an empty member bootstraps instead of joining, when only one member is restored, or after --force-new-cluster';
   const wholeRestore: Step = {
     text: `If the data of ${name} is the one to keep, save a snapshot of it and restore that on all members, instead of the next steps`,
     optional: true,
@@ -104,7 +105,7 @@ const memberOfOtherCluster: SubjectRule = (subject, facts) => {
       title:
         stored && !server
           ? `${directory?.path} belongs to another cluster, so the other members refuse ${name}${mismatch}`
-          : `${name} runs as a different cluster, so it has other keys than the other members`,
+          : `${name} runs as a different cluster, so its keys differ from those of the other members`,
       evidence: [
         ...signTexts(subject, signs),
         examinedClusterText(facts),
@@ -178,9 +179,9 @@ function signTexts(
   if (server) texts.push(strangerText(server));
   else if (port) texts.push(`${port.url} answers for the cluster ${port.clusterId}`);
   if (stored === 'single-member')
-    texts.push(`${directory?.path} is of a cluster that has only ${name}`);
+    texts.push(`${directory?.path} belongs to a cluster that has only ${name}`);
   if (stored === 'other-id')
-    texts.push(`${directory?.path} is of the cluster ${directory?.clusterId}`);
+    texts.push(`${directory?.path} belongs to the cluster ${directory?.clusterId}`);
   return texts;
 }
 
@@ -196,7 +197,7 @@ function foreignEndpoints(
   const self = selfOf(first);
   const twin = answering(facts).find(({ memberId }) => memberId === self?.id);
   if (twin !== undefined) return clonedMember(facts, twin, all);
-  const endpoints = all.map(({ endpoint }) => endpoint).join(', ');
+  const endpoints = listText(all.map(({ endpoint }) => endpoint));
   const directory = subjectsOf(facts).find((each) => each.settings && isAt(each, first))?.directory;
   // Advise joining only for a server that is a cluster of one, so that no real cluster is broken
   // up.
@@ -205,7 +206,7 @@ function foreignEndpoints(
   const advice = mayJoin
     ? allOrNothing(
         {
-          text: `${leave}. Otherwise let one after the other join. ${self.name} then gets the keys of the cluster, and its own stay only in its old data`,
+          text: `${leave}. Otherwise join them to the cluster one at a time. ${self.name} then gets the keys of the cluster, and its own stay only in its old data`,
           optional: true,
         },
         rejoinProcedure(facts, { ...self, id: '' }, directory),
@@ -222,7 +223,7 @@ function foreignEndpoints(
     id: 'other-cluster',
     premises: [OBSERVED],
     members: all.flatMap((server) => selfOf(server)?.name ?? []),
-    title: 'The endpoints serve different clusters, so clients see other keys at each',
+    title: 'The endpoints serve different clusters, so clients see different keys at each',
     evidence: [examinedClusterText(facts), ...all.map(strangerText)],
     next: [advice],
   };
@@ -241,7 +242,7 @@ function clonedMember(
     evidence: [
       `${twin.endpoint} serves the cluster ${facts.clusterId} at revision ${twin.status?.revision}`,
       ...clones.map(strangerText),
-      'this follows a restore with the same --name and --initial-cluster on each machine, or a copied data directory',
+      'this happens after a restore with the same --name and --initial-cluster on each machine, or a copied data directory',
     ],
     next: [
       ...[twin, ...clones].map((server, at) => ({
@@ -318,7 +319,7 @@ export const restoredAlone: SubjectRule = (subject, facts) => {
     {
       id: 'data-rolled-back',
       premises: [OBSERVED],
-      title: `${name} alone was ${isStored ? 'restored from a snapshot' : 'restored or emptied'}, and cannot rejoin the members that went on`,
+      title: `${name} alone was ${isStored ? 'restored from a snapshot' : 'restored or emptied'}, and cannot rejoin the members that kept running`,
       evidence: [
         isStored
           ? `no member has served from ${directory.path} since it was restored, but ${name} has run in the cluster`

@@ -113,7 +113,7 @@ const FORGOTTEN_PASSWORD: Procedure = procedure(
   ['restore'],
   [
     {
-      text: 'Check the name and the password. If that of root is forgotten, stop the members, and restore the database of one on all with authentication turned off, which keeps keys, users and roles',
+      text: "Check the name and the password. If the root password is lost, stop the members, and restore one member's database on all of them with authentication turned off, which keeps keys, users and roles",
       command:
         'etcdkit snapshot restore DATA_DIR --skip-hash-check --disable-auth --data-dir=NEW_DATA_DIR',
       optional: true,
@@ -166,7 +166,7 @@ function refusedCall(facts: Facts, endpoint: string, problem: string): DraftVerd
   const verdict = {
     id: 'refused' as const,
     premises: [OBSERVED],
-    title: `${endpoint} refuses to tell its status: ${problem}`,
+    title: `${endpoint} refuses the status request: ${problem}`,
     evidence: [],
   };
   if (NEEDS_LOGIN.test(problem)) {
@@ -211,7 +211,7 @@ function silentSteps(
   const more = moreEvidenceSteps(facts, subject);
   if (facts.servers.length > 1 || subject?.settings !== undefined) return more;
   const words = ['etcdkit', 'doctor', endpoint, 'OTHER_ENDPOINT', ...facts.connectionFlags];
-  const text = 'If it runs, it waits for the other members: let the doctor ask them, too';
+  const text = 'If it is running, it waits for the other members: run the doctor against them too';
   return [{ text, command: commandLine(words), optional: true }, ...more];
 }
 
@@ -227,7 +227,7 @@ function notAMember(facts: Facts, { endpoint, failure }: ServerFacts): DraftVerd
   const words = ['member', 'add', 'NAME', `--peer-urls=${peerUrl}`];
   return {
     id: 'not-a-member',
-    title: `${endpoint} is no member of the cluster: it was removed, or the address is wrong`,
+    title: `${endpoint} is not a member of the cluster: it was removed, or the address is wrong`,
     evidence: [
       `${endpoint}: ${failure?.problem ?? 'no answer'}`,
       `the members are at ${urls.join(', ')}`,

@@ -164,12 +164,12 @@ const incomplete: Rule = (facts) => {
   if (ofLogs.length > 0) return ofLogs;
   if (failures.length === 0) return [];
   if (facts.servers.length + facts.directories.length === 0) {
-    const title = 'Incomplete: these sources do not show that the cluster is well';
+    const title = 'Incomplete: these sources do not show that the cluster is healthy';
     const text = 'Supply what is missing, or ask the cluster itself with --endpoints';
     return [{ id: 'incomplete', title, evidence: failures, next: [{ text }] }];
   }
   const text =
-    'Run the doctor again: with what is asked for above, with a larger --command-timeout if the link is slow, or as a user with the role root if it was refused';
+    'Run the doctor again: with what is asked for above, with a larger --command-timeout if the link is slow, or as a user with the root role if it was refused';
   const title = 'No problem was seen, but the examination is incomplete';
   return [{ id: 'incomplete', title, evidence: failures, next: [{ text }] }];
 };

@@ -29,7 +29,7 @@ export const removedMembers: Rule = (facts) =>
         id: 'member-removed',
         premises: [OBSERVED],
         ...ownerIn(facts, directory),
-        title: `${nameOf(member)} was removed from its cluster, so it cannot start with ${path}`,
+        title: `${nameOf(member)} was removed from its cluster, so it cannot start from its old data directory, ${path}`,
         evidence: [
           directory.isRemoved
             ? `its database lists the member ${memberId} as removed`
@@ -78,7 +78,7 @@ function twoDatabases(path: string, reason: string): DraftVerdict {
     evidence: [reason],
     next: [
       {
-        text: 'If you have a complete copy of the data directory, keep the present directory elsewhere and put the copy in its place, instead of the next steps',
+        text: 'If you have a complete copy of the data directory, move the current directory aside and put the copy in its place, instead of the next steps',
         optional: true,
       },
       { text: 'Compare the keys of the two', command: `etcdkit snapshot diff ${files.join(' ')}` },
@@ -126,12 +126,12 @@ function faultOfData(facts: Facts, directory: DirectoryFacts): readonly DraftVer
 function wrongOwner({ path, place }: DirectoryFacts): readonly DraftVerdict[] {
   if (!place?.isOwnerCertain || place.foreignFiles.length === 0) return [];
   const { user, foreignFiles } = place;
-  const text = 'Unless the member runs as root, give them to that user and start it again';
+  const text = 'Unless the member runs as root, chown them to that user and start it again';
   return [
     {
       id: 'wrong-owner',
       title: `The owner of ${path} cannot open some of its files`,
-      evidence: foreignFiles.map((file) => `${file} belongs to another user than ${user}`),
+      evidence: foreignFiles.map((file) => `${file} is not owned by ${user}`),
       next: [{ text, command: commandLine(['chown', '-h', user, ...foreignFiles]) }],
     },
   ];
@@ -146,9 +146,9 @@ function fullDisk({ path, freeBytes }: DirectoryFacts): readonly DraftVerdict[] 
       id: 'disk-full',
       title: `The disk of ${path} is full or almost full`,
       evidence: [
-        `${humanizeBytes(freeBytes)} are free; a member needs ${humanizeBytes(SEGMENT_BYTES)} for each file of its log`,
+        `${humanizeBytes(freeBytes)} are free; a member needs ${humanizeBytes(SEGMENT_BYTES)} for each WAL file`,
       ],
-      next: [{ text: 'See what takes the space', command }],
+      next: [{ text: 'See what takes up the space', command }],
     },
   ];
 }
@@ -200,7 +200,7 @@ function divergence(
     ({ damage, differences = [] }) => damage.length + differences.length === 0,
   );
   const text =
-    'Stop all members, and build a cluster of one from them. This lists the keys in doubt';
+    'Stop all members, and build a single-member cluster from them. This lists the keys in doubt';
   const next =
     self !== undefined && 2 * undisputed.length > directory.members.length
       ? [{ text: 'Start the other members' }, rejoinProcedure(facts, self, directory)]
@@ -226,12 +226,15 @@ export const fullDirectories: Rule = (facts) =>
     .map(({ path }) => ({
       id: 'quota-full',
       title: `The database in ${path} had reached its quota`,
-      evidence: ['the alarm NOSPACE is active, so the cluster refuses writes'],
+      evidence: ['the NOSPACE alarm is active, so the cluster refuses writes'],
       next: [
         {
-          text: 'Start the member, and let the doctor look at the cluster',
+          text: 'Start the member, and run the doctor against the cluster',
           command: 'etcdkit doctor',
         },
-        { text: 'See what takes the space', command: commandLine(['etcdkit', 'data', 'du', path]) },
+        {
+          text: 'See what takes up the space',
+          command: commandLine(['etcdkit', 'data', 'du', path]),
+        },
       ],
     }));

@@ -81,16 +81,16 @@ export const frequentElections: Rule = (facts) => {
   return [
     {
       id: 'frequent-elections',
-      title: 'The leader changes again and again, and requests fail during each election',
+      title: 'The leader keeps changing, and requests fail during each election',
       evidence: [electionText(facts, found), ...delays],
       next: [
         {
-          text: "A leader is replaced when it stalls or is not heard for longer than --election-timeout. See on the members' machines whether they wait for the CPU, the disk or swap, and look for lost packets",
+          text: "A leader is replaced when it stalls or is unreachable for longer than --election-timeout. Check the members' machines for CPU contention, disk waits, swapping and packet loss",
           command: commandLine(['vmstat', '1', '10']),
           optional: true,
         },
         {
-          text: 'If the pauses cannot be removed, raise --election-timeout above them on all members, such as to 5000 with --heartbeat-interval=500, and restart one after the other',
+          text: 'If the pauses cannot be removed, raise --election-timeout above them on all members, for example to 5000 with --heartbeat-interval=500, and restart them one at a time',
         },
       ],
     },

@@ -20,7 +20,7 @@ export const emptiedCluster: Rule = ({ resets = [], connectionFlags }) =>
       evidence: [`the drill of ${store} at ${at} failed: ${reason}`],
       next: [
         {
-          text: 'If you have restored the cluster since, back it up, which ends this report',
+          text: 'If you have restored the cluster since, take a backup, which clears this finding',
           command: command(['run'], '--to'),
           optional: true,
         },

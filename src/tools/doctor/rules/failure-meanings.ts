@@ -33,7 +33,7 @@ export const FAILURE_MEANINGS: Readonly<Record<ProcessError, Meaning>> = {
   ),
   'shadowed-variable': meaning(
     'settings-invalid',
-    'a variable conflicts with a flag that sets the same',
+    'a variable conflicts with a flag for the same setting',
     'Remove either the variable or the flag from its settings',
   ),
   'invalid-settings': meaning(
@@ -44,22 +44,22 @@ export const FAILURE_MEANINGS: Readonly<Record<ProcessError, Meaning>> = {
   'wrong-self': meaning(
     'settings-invalid',
     'its --initial-cluster does not match its --name and --initial-advertise-peer-urls',
-    `Let --initial-cluster have NAME=URL with exactly these two, and each URL once. ${SAME_LIST}`,
+    `Put exactly these two values into --initial-cluster as NAME=URL, and list each URL only once. ${SAME_LIST}`,
   ),
   'no-certificate': meaning(
     'settings-invalid',
-    'it is to listen with TLS, but has no certificate and key',
+    'it is configured for TLS, but has no certificate and key',
     'Set --cert-file and --key-file, and for peers --peer-cert-file and --peer-key-file',
   ),
   'port-in-use': meaning('port-in-use', 'its port is in use by another program', freePort),
   'address-not-local': meaning(
     'address-not-local',
-    'it is to listen at an address that its machine does not have',
+    'it is configured to listen on an address that its machine does not have',
     'Put an address of the machine, or 0.0.0.0, into --listen-peer-urls, --listen-client-urls and --listen-metrics-urls',
   ),
   'port-denied': meaning(
     'log-error',
-    'its user may not listen at that port',
+    'its user is not allowed to listen on that port',
     'Use a port above 1023',
   ),
   'missing-file': meaning(
@@ -75,7 +75,7 @@ export const FAILURE_MEANINGS: Readonly<Record<ProcessError, Meaning>> = {
   'denied-file': meaning(
     'file-unusable',
     'its user has no permission for a file or directory',
-    "Give that path to the member's user, with chown -R",
+    "Make the member's user the owner of that path, with chown -R",
   ),
   'directory-locked': meaning(
     'directory-locked',
@@ -99,7 +99,7 @@ export const FAILURE_MEANINGS: Readonly<Record<ProcessError, Meaning>> = {
   ),
   'too-many-files': meaning(
     'log-error',
-    'it may not open enough files',
+    'its limit on open files is too low',
     'Raise its limit, such as LimitNOFILE=65536 in its unit',
   ),
   'out-of-memory': meaning(
@@ -109,7 +109,7 @@ export const FAILURE_MEANINGS: Readonly<Record<ProcessError, Meaning>> = {
   ),
   'wrong-program': meaning(
     'log-error',
-    'its program is missing, or not made for this machine',
+    'its binary is missing, or not built for this machine',
     'Install the build of etcd for this architecture, at the path that its settings name',
   ),
   bootstrapped: meaning(
@@ -140,12 +140,12 @@ export const FAILURE_MEANINGS: Readonly<Record<ProcessError, Meaning>> = {
   ),
   'no-cluster': meaning(
     'peer-unreachable',
-    'it is to join, but reaches no other member of its --initial-cluster',
-    'Let it reach their peer URLs. For a cluster that has never run, set --initial-cluster-state=new',
+    'it is configured to join, but cannot reach any other member in its --initial-cluster',
+    'Make sure that it can reach their peer URLs. For a cluster that has never run, set --initial-cluster-state=new',
   ),
   downgrade: meaning(
     'version-step',
-    'its version of etcd does not fit that of its cluster',
+    'its version of etcd is incompatible with the cluster version',
     'Run it with the minor version of the cluster, or the next one. A downgrade needs `etcdkit downgrade enable` first',
   ),
   'v2-data': meaning(
@@ -157,12 +157,12 @@ export const FAILURE_MEANINGS: Readonly<Record<ProcessError, Meaning>> = {
   'unresolved-url': meaning(
     'peer-unreachable',
     'a host name in its peer URLs does not resolve',
-    'Let that name resolve, by DNS or /etc/hosts. The headless Service of a StatefulSet needs publishNotReadyAddresses',
+    'Make sure that the name resolves, through DNS or /etc/hosts. The headless Service of a StatefulSet needs publishNotReadyAddresses',
   ),
   'v2-request': meaning(
     'version-step',
     'its WAL has a request of the v2 API, which etcd 3.6 refuses',
-    'Run it with etcd 3.5 again, and stop the clients of the v2 API. Upgrade only after it has logged "saved snapshot", which a low --snapshot-count brings about',
+    'Run it with etcd 3.5 again, and stop the clients of the v2 API. Upgrade only after it has logged "saved snapshot", which a low --snapshot-count triggers',
   ),
   'stores-differ': meaning(
     'log-error',
@@ -186,8 +186,8 @@ export const FAILURE_MEANINGS: Readonly<Record<ProcessError, Meaning>> = {
   ),
   'closed-transaction': meaning(
     'log-error',
-    'etcd has used a closed transaction, which is a bug of the program and no sign of damaged data',
-    'Keep its data. If the panic comes again, install the newest patch release of its version of etcd',
+    'etcd has used a closed transaction, which is a bug in etcd and not a sign of damaged data',
+    'Keep its data. If it panics again, install the newest patch release of its version of etcd',
   ),
   'damaged-wal': meaning('data-damaged', 'its WAL is damaged or incomplete', replaceMember),
   'outdated-database': meaning(
@@ -202,8 +202,8 @@ export const FAILURE_MEANINGS: Readonly<Record<ProcessError, Meaning>> = {
   ),
   fatal: meaning(
     'log-error',
-    'it has ended with an error that the doctor does not know',
-    'Correct what that error names',
+    'it exited with an error that the doctor does not know',
+    'Fix the problem that the error describes',
   ),
 };
 
@@ -234,7 +234,8 @@ function removeFlag(author: Author, _facts: Facts, failure: Failure): readonly S
 function freePort(author: Author, _facts: Facts, failure: Failure): readonly Step[] {
   const port = portIn(failure);
   const command = commandLine(['ss', '-ltnp', ...(port ? [`sport = :${port}`] : [])]);
-  const stop = 'Stop that program, or give it another port. On that machine, this names it';
+  const stop =
+    'Stop that program, or give it another port. To identify it, run this on that machine';
   return [{ text: stop, command }, startStep(author, 'start')];
 }
 
@@ -244,7 +245,7 @@ function listMembers(author: Author, facts: Facts): readonly Step[] {
   if (member === undefined || facts.clusterId === undefined) {
     return [
       {
-        text: 'Add it with `etcdkit member add` unless that is done, and let --initial-cluster name exactly the members of `etcdkit member list`, with itself',
+        text: 'Add it with `etcdkit member add` if you have not yet, and set --initial-cluster to exactly the members in `etcdkit member list`, including this one',
       },
     ];
   }
@@ -259,6 +260,6 @@ function listMembers(author: Author, facts: Facts): readonly Step[] {
 
 function replaceEmptyMember(author: Author, facts: Facts, failure: Failure): readonly Advice[] {
   const text =
-    'If its data is only elsewhere, as on a volume that is not mounted, put that in place instead of the next steps';
+    'If its data still exists elsewhere, such as on a volume that is not mounted, put that in place instead of the next steps';
   return [allOrNothing({ text, optional: true }, ...replaceMember(author, facts, failure))];
 }

@@ -4,6 +4,7 @@
  * data that it once had.
  */
 
+import { listText } from '../../../base/list-text.js';
 import { clusterCommand, commandLine, initialClusterOf } from '../advice.js';
 import type { Facts, MemberFacts } from '../facts.js';
 import { failureOf } from '../log-state.js';
@@ -17,7 +18,6 @@ import type { SettingsFacts } from '../start-facts.js';
 import {
   hasLeader,
   isExplained,
-  listText,
   othersText,
   portsAt,
   type Subject,
@@ -60,7 +60,7 @@ export const failedJoin: SubjectRule = (subject, facts) => {
       title:
         premise === OBSERVED
           ? `${subject.name} has lost its data, so it must be replaced`
-          : `${subject.name} does not run, and its data is not at ${directory.path}`,
+          : `${subject.name} is not running, and its data is not at ${directory.path}`,
       evidence: [
         `it has run in its cluster, but ${directory.path} is empty`,
         'without its data it has forgotten its votes, so etcd stops with "has already been bootstrapped" or "tocommit is out of range"',
@@ -69,7 +69,7 @@ export const failedJoin: SubjectRule = (subject, facts) => {
       next: [
         allOrNothing(
           {
-            text: `If its data is only elsewhere, as on a disk that is not mounted, put that at ${directory.path} instead of the next steps`,
+            text: `If its data still exists elsewhere, such as on a disk that is not mounted, put that at ${directory.path} instead of the next steps`,
             optional: true,
           },
           replacementProcedure(facts, member, directory),
@@ -198,7 +198,7 @@ function wrongMembers(
       ? [`its --initial-cluster lacks ${listText(lacking.map(memberText))}`]
       : []),
     ...surplus.map(
-      ({ name, url }) => `its --initial-cluster has ${name}=${url}, which differs from all members`,
+      ({ name, url }) => `its --initial-cluster has ${name}=${url}, which matches no member`,
     ),
     ...(isOwnEntry || lacking.includes(own)
       ? []
@@ -248,11 +248,11 @@ function nobodyToJoin(
     startStep(subject, 'start'),
   ];
   const text =
-    'If the cluster exists, recover its members instead, and let --initial-cluster name them. The next steps are for a cluster that has never run, and create it without keys';
+    'If the cluster exists, recover its members instead, and list them in --initial-cluster. The next steps are for a cluster that has never run, and create it without keys';
   return [
     {
       id: 'initial-cluster-differs',
-      title: `${subject.name} cannot start: it is to join an existing cluster (--initial-cluster-state), but no other member answers`,
+      title: `${subject.name} cannot start: it is configured to join an existing cluster (--initial-cluster-state), but no other member answers`,
       evidence: [
         settingText(state),
         ...ports.map(({ url, state }) => `${url} is ${state}`),
@@ -278,11 +278,11 @@ export const emptyDirectories: SymptomRule = (facts, causes) =>
       id: 'data-empty',
       title: `${path} has no data: no member has joined or formed a cluster with it`,
       evidence: [
-        'it has neither a log nor keys, as after a start that ended early. Nothing in it is damaged',
+        'it has neither a log nor keys, as when a member exits early during startup. Nothing in it is damaged',
       ],
       next: [
         {
-          text: 'The settings and the server log of the member, and the members that run, tell why',
+          text: "To find out why, add the member's settings, its server log and the endpoints of the running members",
           command: `${commandLine(['etcdkit', 'doctor', path, ...facts.connectionFlags])} --settings=FILE --log=FILE --endpoints=OTHER_MEMBERS`,
           optional: true,
         },

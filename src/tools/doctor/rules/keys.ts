@@ -3,6 +3,7 @@
  * compared, or else by etcd's own alarm CORRUPT.
  */
 
+import { listText } from '../../../base/list-text.js';
 import { clusterCommand } from '../advice.js';
 import type { Facts, HashFacts } from '../facts.js';
 import { answering, nameOf } from '../member-state.js';
@@ -30,14 +31,14 @@ export const differentKeys: Rule = (facts) => {
       members: deviating.map((id) => memberName(facts, id)),
       title:
         deviating.length === 0
-          ? 'The alarm CORRUPT is active: the keys of the members differed'
-          : `The keys differ from those of the rest of the cluster on ${deviating.map((id) => memberName(facts, id)).join(', ')}`,
+          ? 'The CORRUPT alarm is active: the keys of the members differed'
+          : `The keys differ from those of the rest of the cluster on ${listText(deviating.map((id) => memberName(facts, id)))}`,
       evidence: [
         ...hashes.map(
           ({ memberId, hash }) =>
             `${memberName(facts, memberId)}: hash ${hash} of the keys at revision ${first}`,
         ),
-        ...(hasAlarm ? ['the alarm CORRUPT is active, so the cluster refuses writes'] : []),
+        ...(hasAlarm ? ['the CORRUPT alarm is active, so the cluster refuses writes'] : []),
       ],
       next: [remedy(facts, deviating, hasAlarm)],
     },
@@ -51,7 +52,7 @@ function majorityPremise(facts: Facts, deviating: readonly string[]): Premise {
       basis: 'assumed',
       claim: 'which side is right: a damaged member may have passed its keys on to a majority',
       check: {
-        text: 'Stop the members, and let the doctor check their databases against their WALs',
+        text: 'Stop the members, and run the doctor to check their databases against their WALs',
         command: 'etcdkit doctor DATA_DIR OTHER_DATA_DIR',
       },
     };
@@ -64,7 +65,7 @@ function majorityPremise(facts: Facts, deviating: readonly string[]): Premise {
     basis: 'assumed',
     claim: 'which side is right: no majority has the same hash',
     check: {
-      text: 'Start any member that is down, and run the doctor again. If the tie remains, stop the members, and let the doctor check their databases against their WALs',
+      text: 'Start any member that is down, and run the doctor again. If the tie remains, stop the members, and run the doctor to check their databases against their WALs',
       command: 'etcdkit doctor DATA_DIR OTHER_DATA_DIR',
     },
   };

@@ -1,10 +1,10 @@
 /** The advice for a member whose server log says that its data is of no use, and what that rests on. */
 
+import { listText } from '../../../base/list-text.js';
 import type { Facts, MemberFacts } from '../facts.js';
 import { type Failure, ownPeerUrls, peersOf } from '../log-state.js';
 import { allOrNothing, asOptional } from '../procedure.js';
 import { rejoinProcedure } from '../rejoin-steps.js';
-import { listText } from '../subjects.js';
 import type { Advice, Premise } from '../verdict.js';
 import { type Author, examineStep, healthCommand } from './log/authors.js';
 import { replacementProcedure } from './recovery.js';
@@ -57,7 +57,7 @@ function replaceFromLog(author: Author, facts: Facts, { kind }: Failure): readon
   };
   const conditional = allOrNothing(
     {
-      text: `Only if both are so, ${isRemoved ? `add ${name} again` : `replace ${name}`} with the next steps`,
+      text: `Only if both are true, ${isRemoved ? `add ${name} again` : `replace ${name}`} with the next steps`,
     },
     rejoinProcedure(reported, own, directory),
     { ...examine, text: `If there is no quorum, delete nothing. ${examine.text}` },
@@ -92,13 +92,13 @@ function doubtAbout(
     return `that ${directory.path} is damaged: the doctor found no damage in it`;
   if (kind === 'bootstrapped' && directory?.self !== undefined)
     return `that the data is lost: ${directory.path} has data`;
-  if (log.runs.at(-1)?.end === undefined) return 'that its latest start has failed too';
+  if (log.runs.at(-1)?.end === undefined) return 'that its latest attempt to start has failed too';
   if (facts.clusterId === undefined) return undefined;
   if (member === undefined)
-    return log.clusterId === facts.clusterId ? undefined : 'that the log is of this cluster';
+    return log.clusterId === facts.clusterId ? undefined : 'that the log is from this cluster';
   // Ids are never used again. A member that was added again has no name until it starts.
   const isSameMember =
     log.memberId === undefined ? log.name === member.name : log.memberId === member.id;
   const isOutdated = kind === 'removed' ? member.name !== '' : !isSameMember;
-  return isOutdated ? `that the log is of ${name} as the cluster now has it` : undefined;
+  return isOutdated ? `that the log is from the cluster's current member ${name}` : undefined;
 }

@@ -13,7 +13,7 @@ import type { Step, SymptomRule, Verdict } from '../verdict.js';
 /** The kubelet waits up to five minutes before each start. An upgrade takes one or two restarts. */
 const LOOP = { restarts: 4, withinMillis: 25 * 60_000, lastWithinMillis: 6 * 60_000 };
 
-const ASK_CLUSTER: Step = { text: 'Run the doctor against the cluster for the steps that end it' };
+const ASK_CLUSTER: Step = { text: 'Run the doctor against the cluster for the steps to recover' };
 
 export const measuredOutages: SymptomRule = (facts, earlier) =>
   (answering(facts).length > 0 ? [] : tracksOf(facts))
@@ -35,7 +35,7 @@ function restartLoop(facts: Facts, { name, history, logAt }: Track): Verdict[] {
   return [
     {
       id: 'restart-loop',
-      title: `${name} starts again and again`,
+      title: `${name} keeps restarting`,
       evidence: [
         `its metrics show ${many(restarts.length, 'restart')} in ${durationText(now - (restarts[0]?.start ?? now))}, the last about ${durationText(age)} ago`,
       ],

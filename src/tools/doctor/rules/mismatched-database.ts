@@ -36,7 +36,7 @@ function verdictOn(name: string, evidence: string): Verdict {
     evidence: [evidence, 'as the leader, it passes the damage on with each snapshot'],
     next: [
       {
-        text: `Stop ${name} before its WAL is purged, and let the doctor examine its directory`,
+        text: `Stop ${name} before its WAL is purged, and run the doctor on its data directory`,
         command: 'etcdkit doctor DATA_DIR',
       },
     ],

@@ -42,7 +42,7 @@ export const closedMounts: SubjectRule = (subject, facts) => {
       title: `${name} probably cannot start: ${problemOf(first)}`,
       evidence: [
         ...others.map(problemOf),
-        `not confirmed: that the container's user, ${first.user}, has the same id on this machine, which is not so with rootless containers, userns-remap or Docker Desktop`,
+        `not confirmed: that the container's user, ${first.user}, has the same id on this machine, which is not the case with rootless containers, userns-remap or Docker Desktop`,
         ...othersText(facts, subject),
       ],
       next: [...closed.map(remedyOf), startStep(subject, 'start')],

@@ -3,6 +3,8 @@
  * is an object with a finalizer whose controller no longer runs.
  */
 
+import { counted, nounFor } from '../../../base/counted.js';
+import { listText } from '../../../base/list-text.js';
 import { commandLine } from '../advice.js';
 import type { HeldObject, TerminatingNamespace } from '../facts.js';
 import type { Rule, Step, Verdict } from '../verdict.js';
@@ -27,7 +29,10 @@ export const stuckNamespaces: Rule = ({ terminating = [], atMillis }) =>
     if (atMillis - Date.parse(since) < (isForeign ? CONTROLLER_MILLIS : USUAL_MILLIS)) return [];
     // Every namespace has the finalizer `kubernetes`, which only waits for its objects to be gone.
     const named = [...new Set(finalizers)].filter((finalizer) => finalizer !== 'kubernetes');
-    const cause = named.length === 0 ? '' : `, held by the finalizer ${named.join(', ')}`;
+    const cause =
+      named.length === 0
+        ? ''
+        : `, held by the ${nounFor(named.length, 'finalizer')} ${listText(named)}`;
     const shown = held.slice(0, SHOWN_OBJECTS);
     return [
       {
@@ -39,7 +44,7 @@ export const stuckNamespaces: Rule = ({ terminating = [], atMillis }) =>
             (each) => `${each.resource} ${each.name} waits for ${each.finalizers.join(', ')}`,
           ),
           ...(held.length > shown.length
-            ? [`${held.length - shown.length} more have finalizers`]
+            ? [`${counted(held.length - shown.length, 'more has', 'more have')} finalizers`]
             : []),
           ...conditions.map((message) => `Kubernetes says: ${message}`),
         ],
@@ -51,7 +56,8 @@ export const stuckNamespaces: Rule = ({ terminating = [], atMillis }) =>
 function stepsFor({ name, finalizers }: TerminatingNamespace, held: readonly HeldObject[]): Step[] {
   const own = finalizers.filter((finalizer) => finalizer !== 'kubernetes');
   if (held.length === 0 && own.length === 0) {
-    const text = 'Check that kube-controller-manager runs, and that every API service is available';
+    const text =
+      'Check that kube-controller-manager is running, and that every API service is available';
     return [{ text, command: 'kubectl get apiservices' }];
   }
   const unless = 'If it is gone for good, and nothing is left for it to clean up, release';

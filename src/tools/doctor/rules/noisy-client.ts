@@ -43,7 +43,7 @@ export const noisyClient: Rule = (facts) =>
     return [
       {
         id: 'noisy-client',
-        title: 'One client takes most of a member',
+        title: 'One client dominates a member',
         evidence: [
           `${serverName(facts, server)}: ${clientName(client)} takes ${Math.round(100 * timeShare)}% of the time`,
           `It has ${Math.round(requestsPerSecond)} requests and ${humanizeBytes(Math.round(bytesPerSecond))} a second, ${counted(watchers, 'watcher')} and ${humanizeBytes(heldBytes)} of memory`,
@@ -67,7 +67,7 @@ export const refusingRules: Rule = (facts) =>
     return [
       {
         id: 'limit-refusals',
-        title: 'A rule of the limits file refuses requests',
+        title: 'A rule in the limits file refuses requests',
         evidence: rules.map(
           ({ name, refused }) =>
             `${serverName(facts, server)}: the rule ${name} has just refused ${refused}`,
@@ -93,7 +93,7 @@ export const invalidLimits: Rule = (facts) =>
         id: 'invalid-limits',
         title: 'The limits file is invalid',
         evidence: [`${serverName(facts, server)}: ${file}: ${error}`],
-        next: [{ text: 'Correct the file. Until then, the member would not start again' }],
+        next: [{ text: 'Correct the file. Until then, the member would fail to restart' }],
       },
     ];
   });

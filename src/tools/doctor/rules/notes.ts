@@ -63,7 +63,7 @@ function settingNotes({ name, settings, condition }: Subject): readonly string[]
       .slice(0, MAX_IGNORED_SETTINGS)
       .map((each) => `${placeText(each)}: ${each.problem}; ${each.remedy}`),
     ...problems.map(
-      (problem) => `${name} runs, but would not start with ${settings.file}: ${problem}`,
+      (problem) => `${name} is running, but would not start with ${settings.file}: ${problem}`,
     ),
   ];
 }

@@ -4,13 +4,13 @@
  * present, and uses how they reacted when the doctor presented it to them.
  */
 
+import { listText } from '../../../base/list-text.js';
 import type { CertificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import type { Facts, PortFacts } from '../facts.js';
 import { fileOf, settingOf, settingText, urlsOf } from '../settings.js';
 import { setSteps, startStep } from '../settings-advice.js';
 import {
   isMemberPort,
-  listText,
   othersText,
   portsAt,
   type Subject,
@@ -203,7 +203,7 @@ function unexplainedRefusal({
   reception,
 }: Comparison): Finding {
   if (reception !== 'refused') return undefined;
-  const text = `It must be issued by an authority in their --peer-trusted-ca-file, allow clientAuth, name the address from which ${subject.name} connects, and fit their --peer-cert-allowed-cn or --peer-cert-allowed-hostname. Their server log says which it does not`;
+  const text = `It must be issued by an authority in their --peer-trusted-ca-file, allow clientAuth, name the address from which ${subject.name} connects, and match their --peer-cert-allowed-cn or --peer-cert-allowed-hostname. Their server log says which check fails`;
   return {
     title: refusedText(subject),
     evidence: [
@@ -276,7 +276,7 @@ function issueStep(subject: Subject, issuer: string | undefined): Step {
   const hosts = hostsIn(peerUrls);
   const kubeadm =
     issuer === 'CN=etcd-ca' && (file?.endsWith('/etcd/peer.crt') ?? true)
-      ? '. With kubeadm: copy etcd/ca.crt and etcd/ca.key from a node that serves, remove etcd/peer.crt and etcd/peer.key, and run `kubeadm init phase certs etcd-peer`'
+      ? '. With kubeadm: copy etcd/ca.crt and etcd/ca.key from a working node, remove etcd/peer.crt and etcd/peer.key, and run `kubeadm init phase certs etcd-peer`'
       : '';
   return {
     text: `Have the other members' authority, ${issuer}, issue a certificate for ${listText(hosts)} with serverAuth and clientAuth, and put it at ${file ?? `the --peer-cert-file of ${name}`}${kubeadm}`,

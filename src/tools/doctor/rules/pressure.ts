@@ -42,7 +42,7 @@ export const slowWatchers: Rule = (facts) => {
   });
   if (evidence.length === 0) return [];
   const text =
-    'Find the client that is stuck or on a slow link, and make it read its events at once, or watch fewer keys. Its watch fails when a compaction overtakes it';
+    'Find the client that is stuck or on a slow link, and make it read its events promptly, or watch fewer keys. Its watch fails when a compaction overtakes it';
   return [
     {
       id: 'slow-watchers',
@@ -109,7 +109,7 @@ export const failingRequests: SymptomRule = (facts, causes) => {
   });
   if (evidence.length === 0 || causes.length > 0) return [];
   if (incidentsOf(facts).some(({ state }) => state === 'ongoing')) return [];
-  const more = facts.logs ? '' : ". If they are time-outs, add the members' server logs with --log";
+  const more = facts.logs ? '' : ". If they are timeouts, add the members' server logs with --log";
   const text = `The clients' logs have the errors${more}`;
   return [{ id: 'failing-requests', title: 'Many requests fail', evidence, next: [{ text }] }];
 };

@@ -5,6 +5,7 @@
  */
 
 import { counted } from '../../../base/counted.js';
+import { listText } from '../../../base/list-text.js';
 import { clusterCommand, commandLine, OTHER_FLAGS, startCommand } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { answering, isDown, isSilent, successorOf } from '../member-state.js';
@@ -15,7 +16,6 @@ import { startStep } from '../settings-advice.js';
 import {
   hasLeader,
   isExplained,
-  listText,
   othersText,
   portsAt,
   type Subject,
@@ -146,7 +146,7 @@ function withoutMajority(facts: Facts, causes: readonly DraftVerdict[]): DraftVe
   const promotions = learners.map(({ name, member }): Step => {
     const servers = running.flatMap(({ server }) => server ?? []);
     return {
-      text: `When the cluster serves again, promote ${name}, so that it survives the loss of a member`,
+      text: `Once quorum is back, promote ${name}, so that the cluster survives the loss of a member`,
       command: clusterCommand(facts, ['member', 'promote', member.id], servers),
     };
   });
@@ -154,10 +154,10 @@ function withoutMajority(facts: Facts, causes: readonly DraftVerdict[]): DraftVe
     id: 'quorum-lost',
     title:
       learners.length === 0
-        ? 'Fewer members run than a majority, so the cluster accepts no writes'
-        : `Fewer voters run than a majority, so the cluster accepts no writes: ${names} ${learners.length === 1 ? 'is a learner, and has' : 'are learners, and have'} no vote`,
+        ? 'Too few members are running for a quorum, so the cluster accepts no writes'
+        : `Too few voters are running for a quorum, so the cluster accepts no writes: ${names} ${learners.length === 1 ? 'is a learner, and has' : 'are learners, and have'} no vote`,
     evidence: [
-      `${running.length} of ${voters.length} ${voters.length < facts.members.length ? 'voters' : 'members'} run; ${needed} are needed`,
+      `${running.length} of ${voters.length} ${voters.length < facts.members.length ? 'voters' : 'members'} running; quorum needs ${needed}`,
       ...down.map((each) => downText(facts, each)),
     ],
     next: [
@@ -171,7 +171,7 @@ function withoutMajority(facts: Facts, causes: readonly DraftVerdict[]): DraftVe
         })),
       ...promotions,
       {
-        text: 'Only if the data of most members is lost for good: stop the others, and continue with the one that has the most',
+        text: 'Only if the data of most members is lost for good: stop the others, and continue with the most up-to-date one',
         command: commandLine(pick),
         optional: true,
       },
@@ -220,7 +220,7 @@ function memberDown(facts: Facts, subject: Member, spare: number): DraftVerdict 
   if (hangs(facts, subject)) {
     const lock = directory && commandLine(['fuser', '-v', `${directory.path}/member/snap/db`]);
     const text =
-      'Its process may be paused, wait for its disk, still load a large database, or wait for another process that has locked it. See on its machine';
+      'Its process may be paused, waiting for its disk, still loading a large database, or waiting for another process that has locked it. Check on its machine';
     return {
       ...verdict,
       title: `${name} hangs: it accepts connections, but answers neither clients nor members`,
@@ -230,13 +230,13 @@ function memberDown(facts: Facts, subject: Member, spare: number): DraftVerdict 
           command: ['ps -o pid,stat,wchan,etime,comm -C etcd', lock ?? []].flat().join('; '),
           optional: true,
         },
-        { ...startStep(subject, 'restart'), text: `If it stays so, restart ${name}` },
+        { ...startStep(subject, 'restart'), text: `If it still hangs, restart ${name}` },
       ],
     };
   }
   if (member.name === '' && isUnstarted(member)) {
     const text =
-      'If it is not to come, or its URL is wrong, remove it. Until then it counts as a voter that is down';
+      'If it is no longer wanted, or its URL is wrong, remove it. Until then it counts as a voter that is down';
     return {
       ...verdict,
       title: `${name} was added, but has never started`,
@@ -258,7 +258,7 @@ function memberDown(facts: Facts, subject: Member, spare: number): DraftVerdict 
   }
   return {
     ...verdict,
-    title: `The cause was not found: ${name} does not ${server !== undefined && isSilent(server) ? 'answer' : 'run'}`,
+    title: `The cause was not found: ${name} ${server !== undefined && isSilent(server) ? 'does not answer' : 'is not running'}`,
     evidence: [...evidence, ...checkedTexts(facts, subject)],
     next: [
       ...moreEvidenceSteps(facts, subject),
@@ -287,10 +287,10 @@ function learnerDown(facts: Facts, subject: Member): DraftVerdict {
     id: 'member-down',
     premises: [OBSERVED],
     members: [name],
-    title: `The learner ${name} ${isNew ? 'has never started' : 'does not run'}, and keeps other members from joining`,
+    title: `The learner ${name} ${isNew ? 'has never started' : 'is not running'}, and keeps other members from joining`,
     evidence: [
       downText(facts, subject),
-      'by default a cluster takes one learner, and refuses the next with "too many learner members"',
+      'by default a cluster allows one learner, and refuses the next with "too many learner members"',
     ],
     next: isNew
       ? [
@@ -338,8 +338,8 @@ function noLeader(facts: Facts, waiting: readonly Member[]): DraftVerdict {
     id: 'no-leader',
     members: names,
     title: hasLeader(facts)
-      ? `${names.join(', ')} does not reach the other members, so it answers with old data or not at all`
-      : 'The members run but have no leader, so the cluster accepts no writes',
+      ? `${listText(names)} cannot reach the other members, so requests there get stale data or no answer`
+      : 'The members are running but have no leader, so the cluster accepts no writes',
     evidence: [...links, 'the cause was not found', ...checkedTexts(facts, first)],
     next: [
       {

@@ -4,6 +4,7 @@
  * is damaged everywhere, needs `salvage` or a backup.
  */
 
+import { listText } from '../../../base/list-text.js';
 import {
   besideOf,
   commandLine,
@@ -45,7 +46,7 @@ export function recovery(
   const { path, damage, lacksWalDirectory } = directory;
   const title = directory.isMismatched
     ? `The database in ${path} does not match its WAL`
-    : `No member can start with ${path}`;
+    : `No member can start from ${path}`;
   const verdict = { title, evidence: damage };
   const found = { ...verdict, ...remedy(facts, directory, isRemoved) };
   const hasSettings = facts.settings?.some((settings) => settings.directory === path);
@@ -98,7 +99,7 @@ function remedy(facts: Facts, directory: DirectoryFacts, isRemoved: boolean): Re
   // Members with such damage go on serving, so one of them may lead, and would send it again.
   if (directory.isMismatched && all.filter(({ isMismatched }) => isMismatched).length > 1) {
     const text =
-      'Start the other members. A replaced member gets the data of the leader, so hand the leadership to an intact one with `etcdkit move-leader`';
+      'Start the other members. A replaced member gets the data of the leader, so transfer leadership to an intact one with `etcdkit move-leader`';
     return { next: [allOrNothing({ text }, ...next)] };
   }
   return withSelfRepair(directory, own, voters.length, next);
@@ -163,10 +164,10 @@ function ownerOf(
 function identifySteps(facts: Facts, { path, members, walDirectory }: DirectoryFacts): Step[] {
   const endpoints = members.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const doctor = ['etcdkit', 'doctor', path, ...walFlag(walDirectory), ...endpointsFlag(endpoints)];
-  const names = members.map(nameOf).join(', ');
+  const names = listText(members.map(nameOf), 'or');
   return [
     {
-      text: `It belongs to one of ${names}, and only its WAL said to which. Replace that member: start it on an empty directory with --join and --replace, or use member remove and member add. While the others run, this prints the commands`,
+      text: `It belongs to ${names}, and only its WAL recorded which. Replace that member: start it on an empty directory with --join and --replace, or use member remove and member add. While the others run, this prints the commands`,
       command: commandLine([...doctor, ...facts.connectionFlags]),
     },
     LAST_RESORT,
@@ -257,7 +258,7 @@ function salvageProcedure(
   // If the member is unknown, so is its start command. `salvage` prints that command itself.
   if (own === undefined) return procedure(['restore'], [salvage]);
   if (place?.isFixed) {
-    const text = `Put the result in place, and start the member as before, such as by its service. The old files stay in ${place.keptIn}`;
+    const text = `Put the result in place, and start the member as before, for example through its service. The old files stay in ${place.keptIn}`;
     return procedure(
       ['restore', 'empty'],
       [salvage, { text, command: installCommand(to, directory, place) }],
@@ -304,7 +305,7 @@ function clusterSalvageSteps(
     const text = `Salvage all members together, as the steps for ${best.path} say, and let ${nameOf(own)} join the result on an empty directory with --join`;
     return [{ text }, otherwise];
   }
-  const text = 'Stop all members, and build a cluster of one from all that is left of them';
+  const text = 'Stop all members, and build a single-member cluster from all that is left of them';
   return [salvageProcedure(facts, directory, own, text, all), otherwise];
 }
 
@@ -337,7 +338,8 @@ function isOfSameCluster(a: DirectoryFacts, b: DirectoryFacts): boolean {
 export function oldDamage(facts: Facts, directory: DirectoryFacts): readonly DraftVerdict[] {
   const { path, self, oldDamage: evidence = [] } = directory;
   if (evidence.length === 0) return [];
-  const text = 'The member starts with all its data, and removes the file in time. Check the disk';
+  const text =
+    'The member starts with all its data, and eventually purges the file. Check the disk';
   const managed = managedMember(facts, directory);
   return [
     {

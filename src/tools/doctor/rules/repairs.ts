@@ -35,13 +35,13 @@ function repair(facts: Facts, server: ServerFacts): DraftVerdict {
   const verdict = {
     id: 'repairing' as const,
     premises: [OBSERVED],
-    title: `${name} repairs its database from another member`,
+    title: `${name} is repairing its database from another member`,
     evidence: [`${endpoint}: ${server.failure?.problem}`],
   };
   if (server.failure?.problem === REPAIR_NOTICES.log) {
     const text =
       'Leave it running, and start the other members: it needs a quorum without itself. Its server log says what it waits for';
-    return { ...verdict, title: `${name} recovers its log from the others`, next: [{ text }] };
+    return { ...verdict, title: `${name} is recovering its log from the others`, next: [{ text }] };
   }
   const directory = facts.directories.find(({ members }) =>
     members.some((member) => isServerOf(server, member)),
@@ -63,7 +63,7 @@ function repair(facts: Facts, server: ServerFacts): DraftVerdict {
   if (members.length === 0 && servers.length > 1 && servers.every((each) => each.isRepairing)) {
     return {
       ...verdict,
-      title: `${name} waits for the state of another member, but all that were examined are damaged`,
+      title: `${name} is waiting for the state of another member, but all that were examined are damaged`,
       next: [
         procedure(
           ['restore'],
@@ -77,7 +77,7 @@ function repair(facts: Facts, server: ServerFacts): DraftVerdict {
               command: 'etcdkit doctor DATA_DIR...',
             },
             {
-              text: 'If there is another member, leave these running instead, and see whether it runs',
+              text: 'If there is another member, leave these running instead, and check that it is up',
               command: commandLine(words),
             },
           ],
@@ -88,7 +88,7 @@ function repair(facts: Facts, server: ServerFacts): DraftVerdict {
   const next: Step[] = [{ text: 'Leave it running: it serves again once it has the state' }];
   if (facts.members.length === 0) {
     next.push({
-      text: 'If that takes long, see whether the others run',
+      text: 'If that takes a long time, check that the others are running',
       command: commandLine(words),
     });
   }

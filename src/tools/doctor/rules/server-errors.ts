@@ -47,11 +47,11 @@ export const laggingApply: Rule = (facts) =>
     );
     if (waiting <= MAX_UNAPPLIED || isLearner) return [];
     const text =
-      'If it has just started, let it catch up. Otherwise see on its machine what slows its disk';
+      'If it has just started, let it catch up. Otherwise check on its machine what slows its disk';
     return {
       id: 'apply-lags',
-      title: `${serverName(facts, server)} is behind with applying writes, and refuses new ones with "too many requests"`,
-      evidence: [`${waiting} committed entries wait to be applied`],
+      title: `${serverName(facts, server)} is behind in applying writes, and refuses new ones with "too many requests"`,
+      evidence: [`${waiting} committed entries are waiting to be applied`],
       next: [{ text, command: commandLine(['iostat', '-x', '1', '5']), optional: true }],
     };
   });

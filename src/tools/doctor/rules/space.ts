@@ -42,7 +42,7 @@ const SHORTER_HISTORY: Step = {
 };
 
 const REGULAR_COMPACTION: Step = {
-  text: 'To compact regularly, start the members with --auto-compaction-mode=periodic --auto-compaction-retention=1h. In a cluster of Kubernetes, its API server compacts: see its --etcd-compaction-interval',
+  text: 'To compact regularly, start the members with --auto-compaction-mode=periodic --auto-compaction-retention=1h. Under Kubernetes, the API server compacts: see its --etcd-compaction-interval',
   optional: true,
 };
 
@@ -140,7 +140,7 @@ export const fullDatabase: Rule = (facts) => {
     );
   if (isBelow(ROOMY_SHARE, ({ fileBytes }) => fileBytes)) {
     const title =
-      'The alarm NOSPACE is still active, so the cluster refuses writes, although the database has room';
+      'The NOSPACE alarm is still active, so the cluster refuses writes, although the database has room';
     const evidence = [
       ...all.map((space) => sizeText(facts, space)),
       'an alarm stays until it is disarmed',
@@ -148,7 +148,7 @@ export const fullDatabase: Rule = (facts) => {
     return [{ id: 'alarm-stale', title, evidence, next: [disarm] }];
   }
   const defragment = {
-    text: 'Return the free pages to the quota. This keeps the history',
+    text: 'Defragment, so that free pages no longer count against the quota. This keeps the history',
     command: clusterCommand(facts, ['maintain', 'defrag', '--yes']),
   };
   const isMostlyFree = isBelow(1 / 2, ({ fileBytes, freeBytes }) => fileBytes - freeBytes);
@@ -159,7 +159,7 @@ export const fullDatabase: Rule = (facts) => {
       title: 'The database is full, so the cluster refuses writes',
       evidence: [
         ...full.map((space) => sizeText(facts, space)),
-        ...(hasAlarm ? ['the alarm NOSPACE is active'] : []),
+        ...(hasAlarm ? ['the NOSPACE alarm is active'] : []),
         ...full.slice(0, 1).flatMap((space) => wasteTexts(facts, space)),
         ...hotKeyTexts(facts),
         ...rangeTexts(facts),
@@ -188,7 +188,7 @@ export const largeHistory: Rule = (facts) => {
   // The time of the last compaction is lost in a restart, so only this proves that there was none.
   const title = old.some(({ wasCompacted }) => wasCompacted)
     ? 'Old revisions fill the database, and no recent compaction is known'
-    : 'Nobody compacts the history, which fills the database';
+    : 'The history is not being compacted, and fills the database';
   return [
     { id: 'not-compacted', title, evidence, next: [recovery(facts), ...historyRemedies(facts)] },
   ];
@@ -231,7 +231,7 @@ export const fragmentation: Rule = (facts) => {
       }),
       next: [
         {
-          text: 'Return it to the file system and to the quota. Without --yes, this only prints the plan',
+          text: 'Defragment to reclaim it, both on disk and in the quota. Without --yes, this only prints the plan',
           command: clusterCommand(facts, ['maintain', 'defrag', '--yes']),
         },
       ],
@@ -288,7 +288,7 @@ function wasteTexts(facts: Facts, space: Space): string[] {
   const { historyBytes, revisions, keys, freeBytes } = space;
   const history = [
     `${revisions} revisions are not compacted, and there ${keys === 1 ? 'is' : 'are'} ${currentKeys === undefined ? keysText(keys) : contentText(currentKeys)}`,
-    `by estimate, about ${humanizeBytes(historyBytes)} are old revisions of keys`,
+    `an estimated ${humanizeBytes(historyBytes)} are old revisions of keys`,
     ...(ageMillis === undefined
       ? []
       : [`the last compaction was ${formatGoMillis(1000 * Math.round(ageMillis / 1000))} ago`]),

@@ -3,6 +3,7 @@
  * cluster. If members run, `clusters.ts` compares each directory with them instead.
  */
 
+import { listText } from '../../../base/list-text.js';
 import { commandLine, OTHER_FLAGS, startCommand } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { nameOf } from '../member-state.js';
@@ -10,7 +11,6 @@ import { platformOf } from '../platform.js';
 import { allOrNothing, asOptional } from '../procedure.js';
 import { rejoinProcedure } from '../rejoin-steps.js';
 import { startStep } from '../settings-advice.js';
-import { listText } from '../subjects.js';
 import { shareAddress } from '../urls.js';
 import { type Advice, type DraftVerdict, OBSERVED, type Rule, type Step } from '../verdict.js';
 
@@ -81,7 +81,7 @@ function conflictOf(one: Startable, other: Startable): string | undefined {
     return 'they have the same cluster ID, but different histories';
   }
   return hasDropped(one, other) || hasDropped(other, one)
-    ? 'one has gone on as a cluster of one, and the other still counts on it'
+    ? 'one has continued as a single-member cluster, but the other still lists it as a member'
     : undefined;
 }
 
@@ -98,11 +98,11 @@ function verdictOf(facts: Facts, split: Split): DraftVerdict {
     id: 'other-cluster',
     premises: [OBSERVED],
     members: [nameOf(expected)],
-    title: `${outsider.path} belongs to another cluster than ${paths}, so do not start them together`,
+    title: `${outsider.path} belongs to a different cluster than ${paths}, so do not start them together`,
     evidence: [
       ...[group[0], outsider].map(directoryText),
       conflictOf(group[0], outsider) ?? [],
-      'the usual causes are a start without data that did not join, a restore of only some members, and --force-new-cluster',
+      'the usual causes are an empty member that bootstrapped instead of joining, a restore of only some members, and --force-new-cluster',
     ].flat(),
     next: remedy(facts, split),
   };
@@ -110,7 +110,7 @@ function verdictOf(facts: Facts, split: Split): DraftVerdict {
 
 function directoryText({ path, members, revision }: Startable): string {
   const position = revision === undefined ? '' : `, at revision ${revision}`;
-  return `${path} is of a cluster of ${listText(members.map(nameOf).sort())}${position}`;
+  return `${path} belongs to a cluster of ${listText(members.map(nameOf).sort())}${position}`;
 }
 
 /**
@@ -124,7 +124,7 @@ function remedy(facts: Facts, { group, expected, outsider }: Split): readonly Ad
     command: commandLine(['etcdkit', 'diff', path, outsider.path]),
   };
   const askAgain: Step = {
-    text: 'Start only the members of that cluster. Once they serve, let the doctor examine the other directories beside them',
+    text: 'Start only the members of that cluster. Once they are serving, run the doctor on them and the other directories',
     command: 'etcdkit doctor DATA_DIR --endpoints=RUNNING_MEMBERS',
     optional: true,
   };

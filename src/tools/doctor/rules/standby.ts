@@ -34,7 +34,7 @@ export const lateWrites: Rule = (facts) =>
         evidence: follow.problems,
         next: [
           { text },
-          { text: 'The report ends when the members are restarted without --follow' },
+          { text: 'This finding clears when the members are restarted without --follow' },
         ],
       },
     ];
@@ -63,7 +63,7 @@ export const laggingStandby: Rule = (facts) => {
       title: 'This cluster is behind the cluster that it follows',
       evidence: [...new Set(evidence)],
       next: [
-        { text: 'Examine the source and the link to it, or wait for a full copy to end' },
+        { text: 'Examine the source and the link to it, or wait for a full copy to finish' },
         ...(hasCopy && !isSourceAlive ? [takeOver] : []),
       ],
     },
@@ -91,7 +91,7 @@ export const savedCopies: Rule = (facts) => {
           text: 'Compare each file with the cluster, on its machine',
           command: 'etcdkit diff FILE ENDPOINT',
         },
-        { text: 'Write again what is missing, and delete the file' },
+        { text: 'Write the missing keys again, and delete the file' },
       ],
     },
   ];

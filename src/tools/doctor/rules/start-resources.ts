@@ -27,7 +27,8 @@ export function isUnusable({ setting, fault }: NamedFile): boolean {
 export function fileProblem({ setting, path, fault, obstacle, reason }: NamedFile): string {
   const file = `${path} (--${setting})`;
   if (fault === 'missing') return `${file} does not exist`;
-  if (fault === 'unmounted') return `${file} is in no volume of the pod, so etcd does not see it`;
+  if (fault === 'unmounted')
+    return `${file} is not in any volume of the pod, so etcd does not see it`;
   if (fault === 'invalid') return `${file} cannot be used: ${reason}`;
   const verb = setting.endsWith('-dir') ? 'write to' : 'read';
   return `its user has no permission to ${verb} ${file}${obstacle === path ? '' : `, because of ${obstacle}`}`;
@@ -80,7 +81,7 @@ export function permissionStep(owner: string, file: NamedFile): Step {
   const isObstacleAbove = path.startsWith(`${obstacle}/`);
   if (isDirectory && !isObstacleAbove) {
     return {
-      text: 'Give the directory to that user',
+      text: 'Make that user the owner of the directory',
       command: commandLine(['chown', '-R', owner, path]),
     };
   }
@@ -91,18 +92,18 @@ export function permissionStep(owner: string, file: NamedFile): Step {
       ['chmod', 'o+x', obstacle],
     ];
     return {
-      text: 'Give that user the directory, and let it reach it',
+      text: 'Make that user the owner of the directory, with access to the path above it',
       command: command.map(commandLine).join(' && '),
     };
   }
   if (obstacle === path) {
     return {
-      text: 'Give the file to that user',
+      text: 'Make that user the owner of the file',
       command: `${commandLine(['chown', owner, path])} && ${commandLine(['chmod', 'u+r', path])}`,
     };
   }
   return {
-    text: 'Let that user pass through the directory',
+    text: 'Allow that user to traverse the directory',
     command: commandLine(['chmod', 'o+x', obstacle]),
   };
 }
@@ -159,7 +160,7 @@ function missingCertificate(subject: Subject, settings: SettingsFacts): readonly
       return urls === '' ? [] : setSteps(subject, name, urls.replaceAll('https://', 'http://'));
     });
     const text = `In ${editPlace(subject)}, set ${flags}`;
-    const instead = `Only if ${subject.name} is to continue without TLS, as it has run so far, take these steps instead`;
+    const instead = `Only if ${subject.name} should continue without TLS, as it has run so far, take these steps instead`;
     const alternative = [{ text: instead }, ...plain].map(
       (step): Step => ({ ...step, optional: true }),
     );
@@ -167,7 +168,7 @@ function missingCertificate(subject: Subject, settings: SettingsFacts): readonly
     return [
       {
         id: 'settings-invalid',
-        title: `${subject.name} cannot start: it is to listen with TLS, but has no certificate and key (${flags})`,
+        title: `${subject.name} cannot start: it is configured for TLS, but has no certificate and key (${flags})`,
         evidence: [settingText(listened)],
         next: [...next, startStep(subject, 'start')],
       },
@@ -213,7 +214,7 @@ function foreignAddresses(subject: Subject, facts: Facts): readonly DraftVerdict
   return [
     {
       id: 'address-not-local',
-      title: `${name} cannot start: it is to listen at ${host}, which is no address of this machine`,
+      title: `${name} cannot start: it is configured to listen on ${host}, which is not an address of this machine`,
       evidence: [
         ...wrong.flatMap((setting) => settingOf(settings, setting) ?? []).map(settingText),
         ...othersText(facts, subject),
@@ -259,10 +260,10 @@ function takenPorts(subject: Subject, facts: Facts): readonly DraftVerdict[] {
         [{ text: `Stop ${process.name}, or give it another port`, command: `kill ${process.id}` }],
       )
     : {
-        text: `Stop that program, or give it another port. On that machine, this names it`,
+        text: 'Stop that program, or give it another port. To identify it, run this on that machine',
         command: commandLine(['ss', '-ltnp', `sport = :${number}`]),
       };
-  const move: Step = { text: `Unless that server is to be stopped, give ${name} other ports` };
+  const move: Step = { text: `Unless you plan to stop that server, give ${name} other ports` };
   return [
     {
       id: 'port-in-use',

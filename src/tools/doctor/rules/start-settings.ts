@@ -4,6 +4,7 @@
  * `--force-new-cluster`. Where the right value can be worked out, the advice names it.
  */
 
+import { listText } from '../../../base/list-text.js';
 import { knownMembers } from '../member-settings.js';
 import {
   initialCluster,
@@ -29,7 +30,7 @@ const DEFAULT_HEARTBEAT_MILLIS = 100;
 const MAX_MISREADINGS = 10;
 
 export const SAME_LIST =
-  'Give the same list to all members before you start any: with different lists, each founds a cluster of its own';
+  'Give the same list to all members before you start any: with different lists, each bootstraps a cluster of its own';
 
 /** Reports settings for which etcd exits at once, before it opens any file or port. */
 export const refusedSettings: SubjectRule = (subject, facts) => {
@@ -73,7 +74,7 @@ export const misreadSettings: SubjectRule = (subject) => {
       id: 'settings-invalid',
       // The member may start all the same, so its server log may still name another cause.
       members: subject.log === undefined ? [name] : [],
-      title: `${name} does not get the settings that were meant: ${first.problem}`,
+      title: `${name} does not get the intended settings: ${first.problem}`,
       evidence: misreadings.map((each) =>
         each.problem === first.problem ? placeText(each) : `${placeText(each)}: ${each.problem}`,
       ),
@@ -94,7 +95,8 @@ export function refusalText(settings: SettingsFacts, refusal: Refusal): string {
 
 function lacksText({ program, version }: SettingsFacts, flags: readonly Setting[]): string {
   const release = version === undefined ? program : `${program} ${version}`;
-  return `${release} has no flag ${flags.map(({ spelling }) => spelling).join(', ')}`;
+  const spellings = flags.map(({ spelling }) => spelling);
+  return `${release} has no flag ${listText(spellings, 'or')}`;
 }
 
 /**
@@ -311,7 +313,7 @@ function ownUrlDiffers(subject: Subject, settings: SettingsFacts): Fault | undef
     ...advertised.map((url) => `${name}=${url}`),
   ];
   return {
-    problem: 'its --initial-cluster and its --initial-advertise-peer-urls differ in its URL',
+    problem: 'its --initial-cluster and its --initial-advertise-peer-urls disagree about its URL',
     steps: isListWrong
       ? ownEntrySteps(subject, settings, correctedList.join())
       : setSteps(subject, 'initial-advertise-peer-urls', listed.join()),
@@ -355,7 +357,7 @@ export const leftForce: SubjectRule = (subject, facts) => {
   return [
     {
       id: 'settings-invalid',
-      title: `At its next start, ${name} leaves the cluster and forms one of its own`,
+      title: `The next time it starts, ${name} will leave the cluster and form one of its own`,
       evidence: [settingText(setting)],
       next: [removeStep(subject, setting)],
     },

@@ -4,13 +4,14 @@
  * put these parts into their verdicts.
  */
 
+import { listText } from '../../../base/list-text.js';
 import { commandLine, endpointsFlag, OTHER_FLAGS, startCommand } from '../advice.js';
 import type { Facts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import { kubectl, logCommand, platformOf } from '../platform.js';
 import { moveLeaderSteps } from '../rejoin-steps.js';
 import { originOf, startStep } from '../settings-advice.js';
-import { hasLeader, listText, portsAt, type Subject } from '../subjects.js';
+import { hasLeader, portsAt, type Subject } from '../subjects.js';
 import type { Step } from '../verdict.js';
 
 /** Lists what was examined without finding the cause of a member's trouble. */
@@ -47,7 +48,7 @@ export function checkedTexts(facts: Facts, subject: Subject | undefined): readon
     `checked: ${checked.join(', ')}`,
     ...(unchecked.length > 0 ? [`not checked: ${unchecked.join(', ')}`] : []),
     ...open.map((text) => `not checked in its settings: ${text}`),
-    ...(last === undefined ? [] : [`the last trouble in its log: ${last.text}`]),
+    ...(last === undefined ? [] : [`the last problem in its log: ${last.text}`]),
   ];
 }
 
@@ -96,7 +97,7 @@ export function firstStartSteps(subject: Subject): readonly Step[] {
   }
   if (platform?.kind === 'pod') {
     const command = kubectl(platform, 'describe', 'pod', platform.name ?? 'POD');
-    return [{ text: 'See why Kubernetes does not run it, or how it has ended', command }];
+    return [{ text: 'See why Kubernetes does not run it, or how it exited', command }];
   }
   if (platform?.kind === 'talos') {
     return [{ text: 'See what Talos waits for', command: 'talosctl -n NODE service etcd' }];

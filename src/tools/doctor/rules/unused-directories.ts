@@ -31,8 +31,8 @@ function isDataUnmounted(settings: SettingsFacts | undefined): boolean {
 function dataInContainer({ name, settings }: Subject): readonly Verdict[] {
   const written = settingOf(settings, 'data-dir');
   if (!isDataUnmounted(settings) || !settings || !written) return [];
-  const text = `In ${settings.file}, let a hostPath volume be mounted at ${written.value}, or set --data-dir to the mountPath of the volume with the data`;
-  const title = `${name} keeps its data inside its container, and loses it at each start`;
+  const text = `In ${settings.file}, mount a hostPath volume at ${written.value}, or set --data-dir to the mountPath of the volume with the data`;
+  const title = `${name} keeps its data inside its container, and loses it on every restart`;
   const evidence = [settingText(written), 'no volume of the pod holds that path'];
   return [{ id: 'directory-unused', title, evidence, next: [{ text }] }];
 }
@@ -175,7 +175,7 @@ function ownerSteps(settings: SettingsFacts | undefined, { path, place }: Direct
   const { uid, gids = [] } = settings?.account ?? {};
   if (uid === undefined || place?.user.startsWith(`${uid}:`)) return [];
   const command = commandLine(['chown', '-R', [uid, ...gids.slice(0, 1)].join(':'), path]);
-  return [{ text: "Give it to the member's user", command }];
+  return [{ text: "Make the member's user its owner", command }];
 }
 
 /** Reports a `--wal-dir` without a log, while the log is still in the data directory. */
@@ -189,7 +189,7 @@ export const unusedLog: SubjectRule = (subject) => {
     {
       id: 'directory-unused',
       title: `${name} does not find its log: --wal-dir names ${named.path}, but the log is in ${directory.path}`,
-      evidence: [settingText(written), 'without its log, etcd takes itself for a new member'],
+      evidence: [settingText(written), 'without its log, etcd assumes that it is a new member'],
       next: [removeStep(subject, written), startStep(subject, 'start')],
     },
   ];

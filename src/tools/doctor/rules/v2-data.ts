@@ -27,7 +27,7 @@ function findings({ stored, storedPaths, requests, writtenPaths }: V2Facts): str
       ? [`its last Raft snapshot has data of the v2 API (${named(storedPaths)}${more})`]
       : []),
     ...(requests > 0
-      ? [`a start replays ${counted(requests, 'v2 request')} from its WAL${writes}`]
+      ? [`at startup it replays ${counted(requests, 'v2 request')} from its WAL${writes}`]
       : []),
   ];
 }

@@ -29,7 +29,7 @@ export const versions: Rule = (facts) => {
       id: 'version-unsafe',
       title: 'etcd 3.5.0 to 3.5.2 can write different data on different members after a crash',
       evidence,
-      next: [{ text: 'Upgrade to the newest 3.5, one member after the other' }],
+      next: [{ text: 'Upgrade to the newest 3.5, one member at a time' }],
     });
   }
   if (Math.max(...minors) - Math.min(...minors) > MAX_MINOR_DIFFERENCE) {
@@ -37,7 +37,7 @@ export const versions: Rule = (facts) => {
       id: 'versions-differ',
       title: 'The versions of the members are too far apart',
       evidence,
-      next: [{ text: 'Upgrade the oldest members to the next minor version, one after the other' }],
+      next: [{ text: 'Upgrade the oldest members to the next minor version, one at a time' }],
     });
   }
   return found;
@@ -61,7 +61,7 @@ export const versionStep: SubjectRule = (subject, facts) => {
   const back = returnToVersion(subject, cluster, facts);
   const later =
     step < 0
-      ? 'To go back to an older version, let the whole cluster prepare for it first, with `etcdkit downgrade enable`'
+      ? 'To go back to an older version, prepare the whole cluster first, with `etcdkit downgrade enable`'
       : `To upgrade, bring all members to 3.${minorOf(cluster) + 1} first`;
   return [
     {

@@ -127,7 +127,7 @@ export class FileStreams implements RecordReceiver {
     if (this.#accepted.size >= MAX_STREAMS) {
       this.#store.account.addUnread(
         this.#source,
-        `it has lines of etcd from more than ${MAX_STREAMS} places`,
+        `it has etcd log lines from more than ${MAX_STREAMS} places`,
       );
       return undefined;
     }

@@ -71,12 +71,12 @@ export function membersOf(all: readonly Section[], account: Account): readonly M
     const [member] = found;
     if (member === undefined) {
       if (members.length < MAX_MEMBERS) members.push(new Member(section));
-      else account.addUnread(source, `the logs are of more than ${MAX_MEMBERS} members`);
+      else account.addUnread(source, `the logs are from more than ${MAX_MEMBERS} members`);
     } else if (hasOwnLines || (found.length === 1 && section.firstTime !== undefined)) {
       member.add(section);
     } else {
       const [first] = section.records();
-      const lack = found.length === 1 ? 'when' : 'of which member';
+      const lack = found.length === 1 ? 'when' : 'which member wrote it';
       account.addUnread(`a line of ${source}`, `it does not say ${lack}: ${first?.text}`);
     }
   }

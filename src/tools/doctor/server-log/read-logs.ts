@@ -129,7 +129,7 @@ async function readIfOrdered(
 
 class NeedsOrdering extends ToolError {
   constructor() {
-    super('invalid-input', "the file is not one member's log in the order of time");
+    super('invalid-input', "the file is not one member's log in chronological order");
   }
 }
 
@@ -239,7 +239,7 @@ async function readFile(
   if (streams.hasUnknownFormat && streams.hasEtcd) {
     store.account.addUnread(
       `a part of ${name === '-' ? 'the log' : name}`,
-      'it has lines of etcd in an unknown format',
+      'it has etcd log lines in an unknown format',
     );
   } else if (streams.hasUnknownFormat) {
     const beginning = textOf(start).slice(0, QUOTED_CHARACTERS).replace(/\s+/g, ' ');

@@ -84,7 +84,7 @@ export class Stream implements StreamFacts {
       contrary >= MIN_CONTRARY_STEPS &&
       2 * Math.min(forwards, backwards) > Math.max(forwards, backwards)
     ) {
-      this.#cutter.refuse('its lines are in no order; export them sorted by time');
+      this.#cutter.refuse('its lines are out of order; export them sorted by time');
     }
     this.#lastTime = isReversed ? this.#lastHeldTime : this.#firstHeldTime;
     for (const record of isReversed ? held.backwards() : held.forwards()) this.#pass(record);

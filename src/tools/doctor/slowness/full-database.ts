@@ -17,7 +17,7 @@ import { reachesPresent } from './measured-periods.js';
 const FULL_SHARE = 0.9;
 
 const END_ALARM: Step = {
-  text: 'Under a NOSPACE alarm, writes stay refused. With --endpoints, the doctor prints the command that ends it',
+  text: 'Under a NOSPACE alarm, writes stay refused. With --endpoints, the doctor prints the command that clears it',
 };
 
 interface Refusal extends Period {

@@ -224,7 +224,7 @@ function incidentsSinceStart(facts: Facts): Incident[] {
       ...spanOf(hit),
       isTimed: false,
       members: hit.map(({ name }) => name),
-      effects: [...hit.map(({ effect }) => effect), `these totals have no times${hint}`],
+      effects: [...hit.map(({ effect }) => effect), `these totals have no timestamps${hint}`],
     },
   ];
 }

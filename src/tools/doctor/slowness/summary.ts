@@ -69,7 +69,7 @@ export function summaryOf(
     remarks: [
       ...(omitted > 0
         ? [
-            `Not shown: ${many(omitted, 'milder period')} of slowness. Choose a shorter time with --since and --until.`,
+            `Not shown: ${many(omitted, 'milder period')} of slowness. Choose a shorter period with --since and --until.`,
           ]
         : []),
       ...(incidents.length + verdicts.length === 0
@@ -175,13 +175,13 @@ function calmRemarks({ slowness, atMillis }: Facts): string[] {
     const first = Math.min(...members.map(({ firstTime }) => firstTime));
     const last = Math.max(...members.map(({ lastTime }) => lastTime));
     return [
-      `The server logs have no line in the chosen period. They reach from ${momentText(first, atMillis)} to ${momentText(last, atMillis)}.`,
+      `The server logs have no line in the chosen period. They run from ${momentText(first, atMillis)} to ${momentText(last, atMillis)}.`,
     ];
   }
   const count = sum(members.flatMap(({ slowRequests }) => slowRequests));
   if (count === 0) return [];
   return [
-    `The server logs have ${many(count, 'slow request')} in ${durationText(end - start)}, in moments too brief for an incident, or during restarts.`,
+    `The server logs have ${many(count, 'slow request')} in ${durationText(end - start)}, in bursts too brief for an incident, or during restarts.`,
   ];
 }
 

@@ -32,6 +32,6 @@ const EFFECTS: Readonly<Record<AlarmName, string>> = {
 /** Returns a line for each alarm that says what it does to a restored cluster. */
 export function alarmWarnings(alarms: readonly AlarmName[]): string {
   const lineOf = (name: AlarmName) =>
-    `Warning: the snapshot has the alarm ${name}. A cluster restored from it ${EFFECTS[name]}.\n`;
+    `Warning: the snapshot has a ${name} alarm. A cluster restored from it ${EFFECTS[name]}.\n`;
   return alarms.map(lineOf).join('');
 }

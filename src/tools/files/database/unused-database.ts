@@ -25,7 +25,7 @@ export async function refuseUnusedDatabase(
     throw error;
   }
   throw new DatabaseNotFoundError(
-    `${name} holds no state: no member has written to it. A start creates such a file if the database was lost`,
+    `${name} holds no state: no member has written to it. A member creates such a file at startup if its database was lost`,
   );
 }
 

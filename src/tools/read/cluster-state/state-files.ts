@@ -84,7 +84,7 @@ async function openWal(
   const listed = [...(log.facts?.members ?? []), ...(log.facts?.removedMembers ?? [])];
   if (listed.length > 0 && identity.memberId !== 0n && !listed.includes(identity.memberId)) {
     const text =
-      'the database does not list the member that wrote the WAL. Unless that member was just joining, it is of another cluster.';
+      'the database does not list the member that wrote the WAL. Unless that member was just joining, the database belongs to another cluster.';
     report({ kind: 'caveat', text });
   }
   return { files, log, committed: await committedIndex(log.reader, facts) };

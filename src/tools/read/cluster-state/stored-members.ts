@@ -85,7 +85,7 @@ function agreesWithRaft(members: readonly Member[], raft: ConfState | undefined)
 function apply(cluster: Cluster, entry: LogEntry, { facts, report }: StateFiles): void {
   const refusal = applyMemberEntry(cluster, entry, facts);
   if (refusal?.reason === 'TooManyLearners' && entry.index > (facts?.appliedIndex ?? 0)) {
-    const text = `entry ${entry.index} adds a further learner. It is left out, which is wrong if --max-learners allowed it.`;
+    const text = `entry ${entry.index} adds another learner. It is left out, which is wrong if --max-learners allowed it.`;
     report({ kind: 'caveat', text });
   }
 }

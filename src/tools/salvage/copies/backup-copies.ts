@@ -75,7 +75,7 @@ export async function backupCopies(
   const misfit = unproven === undefined ? compared.agreement?.fault : undefined;
   if (misfit !== undefined)
     remains.faults.push(
-      `${source.name} is of another history, or was made from a damaged member: ${misfit}`,
+      `${source.name} is from another history, or was made from a damaged member: ${misfit}`,
     );
   const copy = await wholeCopy(view, unproven ? alone : compared, source);
   const full: BackupCopy = {

@@ -279,8 +279,10 @@ async function damagedCommits(
   }
   if (newest === undefined) return { copies: older, fragments: [] };
   if (isLiveCopy) {
-    const cause = 'as after a copy of a running member or lost writes of the disk';
-    file.remains.faults.push(`the database ${file.path} has pages of different times, ${cause}`);
+    const cause = 'as when a running member is copied or the disk loses writes';
+    file.remains.faults.push(
+      `the database ${file.path} has pages from different points in time, ${cause}`,
+    );
   }
   const isEndLost = newest.condition === 'end-lost';
   const gaps = complementOf(newest.covered, isEndLost ? NO_END : newest.revision);

@@ -45,7 +45,7 @@ export function whyEndMayBeLost({
     return 'the last file of the log is full, and the next one is missing';
   // The repair of a torn write cuts the unused space off too, but it keeps a `.broken` copy.
   return isBehind && !reader?.files.brokenCopies.includes(`${path}.broken`)
-    ? 'the last file of the log lacks its unused space, and the database does not confirm that end'
+    ? 'the last file of the log lacks its preallocated space, and the database does not confirm that end'
     : undefined;
 }
 

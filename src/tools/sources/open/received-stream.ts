@@ -29,7 +29,7 @@ export async function receiveStream(
       for await (const chunk of readStream(name)) {
         signal?.throwIfAborted();
         if (bytes + chunk.length > maxBytes) {
-          const message = `${shown} gives more than the limit of ${humanizeBytes(maxBytes)}`;
+          const message = `${shown} exceeds the limit of ${humanizeBytes(maxBytes)}`;
           throw new ToolError('failed', message, { hint: '--max-unpacked-bytes raises the limit' });
         }
         await copy.write([chunk], bytes);

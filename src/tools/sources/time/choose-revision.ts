@@ -112,7 +112,7 @@ export class RevisionChooser {
     const now = nodeClock.wallMillis() + this.#skewMillis;
     if (millis > now + EXACT_MILLIS) {
       throw new ToolError('invalid-argument', `${timeText(millis)} is in the future`, {
-        hint: `it is now ${timeText(now)}; a time of another day needs its date`,
+        hint: `it is now ${timeText(now)}; for another day, include the date`,
       });
     }
     const found = timeline.revisionsAt(millis);

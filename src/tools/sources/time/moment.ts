@@ -188,7 +188,7 @@ function resolveInZone(
   if (!hasTimeOfDay) return first ?? candidates[0];
   if (first === undefined) return 'the clocks of this time zone skip that time';
   if (other === undefined || first === other) return first;
-  return `this time zone has it twice; write ${timeText(first)} or ${timeText(other)}`;
+  return `it occurs twice in this time zone; write ${timeText(first)} or ${timeText(other)}`;
 }
 
 /**
@@ -242,7 +242,7 @@ function readDay(text: string, today: number): number | string | undefined {
   if (typeof day !== 'number') return day;
   const daysSince = (new Date(day).getUTCDay() - weekday + 7) % 7;
   if (date === undefined) return today - (daysSince || (last ? 7 : 0)) * DAY_MILLIS;
-  return daysSince === 0 ? day : 'that date is another day of the week';
+  return daysSince === 0 ? day : 'that date falls on a different day of the week';
 }
 
 /**

@@ -26,7 +26,8 @@ export function editableValue(key: Buffer, value: Buffer, options: EditOptions):
   if (decoded?.encryption === undefined) {
     return (isRaw ? undefined : editableObject(key, value)) ?? editableText(value, isRaw === true);
   }
-  if (isRaw) throw new ToolError('invalid-argument', 'an encrypted value excludes --raw');
+  if (isRaw)
+    throw new ToolError('invalid-argument', '--raw cannot be used with an encrypted value');
   const editable = decryption?.decrypt(key, value, (plain, encrypt): Editable | undefined => {
     const object = editableObject(key, plain);
     const valueFor = (text: string): Buffer | undefined => {
@@ -56,7 +57,7 @@ function editableText(value: Buffer, isRaw: boolean): Editable {
       const text = isEnded ? edited : edited.replace(stored.endsWith('\r') ? /\n$/ : /\r?\n$/, '');
       const problem = isJson && !isRaw ? jsonProblem(text) : undefined;
       if (problem === undefined) return text === stored ? undefined : Buffer.from(text);
-      throw new ToolError('invalid-input', `the value was JSON, and is none now: ${problem}`, {
+      throw new ToolError('invalid-input', `the value is no longer valid JSON: ${problem}`, {
         hint: 'with --raw, any text is accepted',
       });
     },

@@ -1,5 +1,6 @@
 import { Readable } from 'node:stream';
 import { CsvError, parse } from 'csv-parse';
+import { counted } from '../../../base/counted.js';
 import { unprotectedText } from '../../../base/csv.js';
 import { plainObject } from '../../../base/plain-value.js';
 import { inLine, MAX_RECORD_LENGTH, RecordError } from './field-values.js';
@@ -100,7 +101,9 @@ function decodeRow(
   line: number,
 ): RecordWrite {
   if (cells.length !== columns.length) {
-    throw new RecordError(`it has ${cells.length} cells, but the heading has ${columns.length}`);
+    throw new RecordError(
+      `it has ${counted(cells.length, 'cell')}, but the heading has ${columns.length}`,
+    );
   }
   const isHeading = columns.every((name, at) => name === cells[at]?.trim().toLowerCase());
   if (isHeading) throw new RecordError('the heading is repeated; import each table by itself');

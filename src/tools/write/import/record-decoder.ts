@@ -1,3 +1,4 @@
+import { counted } from '../../../base/counted.js';
 import {
   isPlainList,
   isPlainObject,
@@ -128,7 +129,7 @@ export class RecordDecoder {
    * @throws RecordError
    */
   decodeItem(item: PlainValue): RecordWrite {
-    if (!isPlainObject(item)) throw new RecordError('"kvs" has a member that is no key');
+    if (!isPlainObject(item)) throw new RecordError('"kvs" has an element that is not a key');
     this.#items.all++;
     if ((item.value ?? '') !== '') this.#items.withValue++;
     // etcd's JSON omits empty values.
@@ -183,7 +184,7 @@ export class RecordDecoder {
   #giveWarnings(): void {
     const { warn } = this.#options;
     for (const [text, { line, count }] of this.#lineWarnings) {
-      warn?.(`line ${line}${count > 1 ? ` and ${count - 1} more places` : ''}: ${text}`);
+      warn?.(`line ${line}${count > 1 ? ` and ${counted(count - 1, 'more place')}` : ''}: ${text}`);
     }
     if (this.#ignored.size > 0) {
       const names = [...this.#ignored].map(shownText).join(', ');
@@ -371,7 +372,7 @@ function keyWriteOf(record: PlainObject, encoding: 'text' | 'base64'): RecordWri
 }
 
 function refuseDeletion({ type }: PlainObject): void {
-  if (type === 'DELETE') throw new RecordError('it is the event of a deletion, not a key');
+  if (type === 'DELETE') throw new RecordError('it is a delete event, not a key');
 }
 
 function writeOf(record: PlainObject, encoding: string, leaseBase: 10 | 16): RecordWrite {

@@ -85,7 +85,7 @@ describe('the steps of a plan', () => {
     };
     const { done, error } = await run(cluster);
     expect(done).toEqual(['100 -> 10', 'move-leader']);
-    expect(error).toContain('m1 does not catch up');
+    expect(error).toContain('m1 is not catching up');
   });
 
   it('abort if another member becomes the leader', async () => {
@@ -106,7 +106,7 @@ describe('the steps of a plan', () => {
     };
     const { done, error } = await run(cluster);
     expect(done).toHaveLength(2);
-    expect(error).toContain('m3 has the alarm CORRUPT');
+    expect(error).toContain('m3 has a CORRUPT alarm');
   });
 
   it('abort after the current step when the user interrupts', async () => {

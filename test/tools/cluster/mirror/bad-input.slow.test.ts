@@ -128,7 +128,7 @@ describe('a checkpoint', () => {
     await from.change('a/1=1');
     for (const value of ['precious', 'null', '{"mirror_checkpoint":2}']) {
       await to.client.put('mirror', value);
-      expect(await makeMirror(from, to, ...ONCE)).toEqual(failure('is no checkpoint'));
+      expect(await makeMirror(from, to, ...ONCE)).toEqual(failure('is not a checkpoint'));
       expect(await to.contents('')).toEqual([`mirror=${value}`]);
     }
     await to.change('mirror');
@@ -165,7 +165,7 @@ it('ends at a full destination, and resumes when there is room', async () => {
 it('refuses flags that make no sense', async () => {
   const etcd = await server();
   for (const [text = '', ...flags] of [
-    ['--rev excludes', '--once', '--rev=5'],
+    ['--rev cannot be used with', '--once', '--rev=5'],
     ['--checkpoint must not be empty', '--checkpoint='],
     ['--prefix must not be empty', '--delete-extra', '--prefix='],
     ['--dest-prefix must not be empty', '--delete-extra', '--dest-prefix='],

@@ -88,7 +88,7 @@ describe('cluster init', () => {
     const argv = ['a=192.0.2.1', 'b=192.0.2.2', ...authorityIn(first, 'ca'), '--to', to];
     const { stdout, stderr, exitCode } = await init(...argv, '-w=json');
     expect(exitCode).toBe(0);
-    expect(stderr).toMatch(/less than 365 days\n.*pose as a member.*\n.*2 members survive/);
+    expect(stderr).toMatch(/less than 365 days\n.*pose as a member.*\n.*2 members tolerate/);
     const { validTo } = certificateAt(first, 'authority/ca.crt');
     expect(JSON.parse(stdout)).toMatchObject({
       members: [{ name: 'a', directory: join(to, 'members/a') }, { name: 'b' }],

@@ -8,7 +8,7 @@ import { abandonFreelist } from '../../../../tools/files/surgery/edit-pages.js';
  * scanning the file. It stands in for the same command of bbolt, etcd's storage engine.
  */
 export default class BboltAbandonFreelist extends SurgeryCommand<typeof OUTPUT_FLAG> {
-  static override summary = 'Drops the freelist, so that the next start rebuilds it';
+  static override summary = 'Drops the freelist, so that it is rebuilt at the next startup';
   static override usage = 'bbolt surgery freelist abandon [options] <bbolt-file>';
   static override examples = [
     '<%= config.bin %> bbolt surgery freelist abandon --output repaired.db broken.db',

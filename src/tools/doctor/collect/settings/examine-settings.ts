@@ -318,7 +318,7 @@ async function contentOf(fs: Fs, setting: string, path: string): Promise<Partial
     const bytes = (await readSmallFile(fs, path)) ?? Buffer.alloc(0);
     if (/(key|crl)-file$/.test(setting)) return {};
     const found = parseCertificates(bytes).slice(0, setting.endsWith('ca-file') ? undefined : 1);
-    if (found.length === 0) return { fault: 'invalid', reason: 'it has no certificate in it' };
+    if (found.length === 0) return { fault: 'invalid', reason: 'it contains no certificate' };
     return { certificates: found.map((each) => certificateFacts(each, nodeClock.wallMillis())) };
   } catch (error) {
     if (isErrno(error, 'EACCES', 'EPERM')) throw error;

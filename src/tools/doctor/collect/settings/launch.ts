@@ -82,7 +82,8 @@ export async function readSmallFile(fs: Fs, path: string): Promise<Buffer | unde
   if (stat.isDirectory || (type !== 0 && type !== REGULAR_FILE)) {
     throw new ToolError('invalid-input', `${path} is not a regular file`);
   }
-  if (stat.size > MAX_FILE_BYTES) throw new ToolError('invalid-input', `${path} has over 1 MiB`);
+  if (stat.size > MAX_FILE_BYTES)
+    throw new ToolError('invalid-input', `${path} is larger than 1 MiB`);
   const file = await fs.open(path, { read: true });
   try {
     return await file.read(0, stat.size);

@@ -338,7 +338,7 @@ function uncheckedIn(
   const unresolved = list(inForce.filter(isUnresolved));
   const doubtful = release === 'etcd' ? list(inForce.filter(dependsOnRelease)) : '';
   return [
-    ...(unresolved ? [`the values that are set only at its start (${unresolved})`] : []),
+    ...(unresolved ? [`the values that are set only at startup (${unresolved})`] : []),
     ...(doubtful ? [`whether its release has ${doubtful}`] : []),
   ];
 }
@@ -369,7 +369,7 @@ function strayRefusal({ text, line, precedingFlag }: StrayWord): Invalid {
   const hint =
     precedingFlag?.value === 'true' && /^(true|false)$/.test(text)
       ? `write ${precedingFlag.spelling}=${text}`
-      : 'a switch takes its value after "=", and a value with spaces needs quotes';
+      : 'a boolean flag takes its value after "=", and a value with spaces needs quotes';
   return { text: `a word in line ${line} is not a valid flag; ${hint}`, setting: precedingFlag };
 }
 

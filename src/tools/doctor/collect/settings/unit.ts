@@ -122,13 +122,13 @@ function mistakeInWord(text: string): Mistake | undefined {
     return {
       problem:
         'a backslash does not continue ExecStart, because it is doubled, or followed by a space or other text',
-      remedy: 'let a single backslash be the very last character of the line',
+      remedy: 'end the line with a single backslash, and nothing after it',
     };
   }
   if (!/^(#|\d?>|(&&?|\|)$)/.test(text)) return undefined;
   return {
     problem:
-      'systemd is no shell, and passes a comment or redirection in ExecStart on as arguments',
+      'systemd is not a shell, and passes a comment or redirection in ExecStart on as arguments',
     remedy: 'remove it',
   };
 }

@@ -4,6 +4,7 @@
  */
 
 import { counted } from '../../../../base/counted.js';
+import { listText } from '../../../../base/list-text.js';
 import type { Facts } from '../../facts.js';
 import type { LogEvent } from '../../log-facts.js';
 import {
@@ -16,7 +17,7 @@ import {
   startTexts,
   timeText,
 } from '../../log-state.js';
-import { isExplained, listText } from '../../subjects.js';
+import { isExplained } from '../../subjects.js';
 import type { SymptomRule, Verdict } from '../../verdict.js';
 import {
   type Author,
@@ -100,7 +101,7 @@ function withoutLeader(
       title: `${name} has no leader, and its log does not show why`,
       next: [
         {
-          text: 'Check that the other members run, and that all reach each other at their peer URLs',
+          text: 'Check that the other members are running, and that all can reach each other at their peer URLs',
         },
         moreLogsStep('the other members'),
       ],
@@ -134,7 +135,7 @@ function withoutLeader(
     return {
       ...common,
       id: 'peer-unreachable',
-      title: `${name} is cut off: it and ${names} do not reach each other`,
+      title: `${name} is cut off: it and ${names} cannot reach each other`,
       next: [
         {
           text: `Check the network and the firewalls between ${name} and ${places}, in both directions`,
@@ -148,7 +149,7 @@ function withoutLeader(
     title: `${name} has no leader and no quorum: it cannot reach ${names}${isExcerpt(log) ? '' : `, of ${counted(voters, 'voter')}`}`,
     next: [
       {
-        text: `Start ${places}. If a member there runs already, check DNS and the firewalls on the way from ${name}`,
+        text: `Start ${places}. If a member is already running there, check DNS and the firewalls on the way from ${name}`,
       },
       ...(absent.every((each) => each.log) ? [] : [moreLogsStep(names)]),
       {
@@ -172,7 +173,7 @@ function memberDown(author: Author, absence: Absence): Verdict {
     evidence: [eventText(event, author.name), ...endTexts(absence)],
     next: [
       {
-        text: `Start ${name}. If it runs already, check DNS and the firewalls on the way from ${author.name}`,
+        text: `Start ${name}. If it is already running, check DNS and the firewalls on the way from ${author.name}`,
       },
       ...(log ? [] : [moreLogsStep(name)]),
     ],
@@ -182,7 +183,7 @@ function memberDown(author: Author, absence: Absence): Verdict {
 function endTexts({ name, log }: Absence): readonly string[] {
   if (log?.run.lastTime === undefined) return [];
   const how = {
-    signal: 'with a stop by a signal',
+    signal: 'when a signal stopped it',
     error: 'with an error',
     open: 'without a shutdown',
   };

@@ -43,11 +43,11 @@ function corruption(facts: Facts): readonly Verdict[] {
   return [
     {
       id: 'keys-differ',
-      title: `The keys of ${who} differ, which raises the alarm CORRUPT`,
+      title: `The keys of ${who} differ, which raises the CORRUPT alarm`,
       evidence: [eventText(event, author.name)],
       next: [
         {
-          text: 'Let the doctor compare all members, to see which one is wrong',
+          text: 'Run the doctor against all members, to see which one is wrong',
           command: liveDoctor(facts),
         },
       ],
@@ -63,14 +63,14 @@ function fullDatabase(facts: Facts): readonly Verdict[] {
     .map(({ author, event }) => ({
       id: 'quota-full',
       title:
-        'The database has reached its quota, and the cluster refuses writes until the alarm NOSPACE is disarmed',
+        'The database has reached its quota, and the cluster refuses writes until the NOSPACE alarm is disarmed',
       evidence: [
         eventText(event, author.name),
         'no later line shows that it was disarmed; a larger quota alone does not do that',
       ],
       next: [
         {
-          text: 'Let the doctor see whether the alarm is still active, and what takes the space',
+          text: 'Run the doctor against the cluster, to see whether the alarm is still active, and what takes up the space',
           command: liveDoctor(facts),
         },
       ],
@@ -99,7 +99,7 @@ function clockDrift(facts: Facts): readonly Verdict[] {
       title: 'The members keep reporting that their clocks differ',
       evidence: [...evidence, 'a slow peer connection causes the same line'],
       next: [
-        { text: 'See on each machine whether its clock is synchronized', command: 'timedatectl' },
+        { text: 'Check on each machine whether its clock is synchronized', command: 'timedatectl' },
       ],
     },
   ];

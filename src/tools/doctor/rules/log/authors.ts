@@ -113,7 +113,7 @@ export function examineStep(
       .map(({ endpoint }) => endpoint)
       .join() || 'ALL_MEMBERS';
   return {
-    text: `Let the doctor examine the data directory of ${name}, or a copy of it, beside the members that run. It then prints the repair that loses least`,
+    text: `Run the doctor on the data directory of ${name}, or a copy of it, together with the running members. It then prints the repair with the least data loss`,
     // The path in a log may be that of a container.
     command: commandLine([
       'etcdkit',

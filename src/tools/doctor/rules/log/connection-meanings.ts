@@ -27,9 +27,9 @@ export const CONNECTION_MEANINGS: Readonly<Partial<Record<ConnectionError, Conne
   },
   'other-cluster': {
     id: 'other-cluster',
-    problem: 'the members are of different clusters (cluster ID mismatch)',
+    problem: 'the members belong to different clusters (cluster ID mismatch)',
     remedy:
-      'Find out which side has the data to keep. A member that joins needs --initial-cluster-state=existing, and founders need the same --initial-cluster',
+      'Find out which side has the data to keep. A member that joins needs --initial-cluster-state=existing, and the initial members need the same --initial-cluster',
   },
   'expired-certificate': {
     id: 'certificate-expired',
@@ -72,6 +72,6 @@ export const CONNECTION_MEANINGS: Readonly<Partial<Record<ConnectionError, Conne
     id: 'peer-unreachable',
     problem: 'the host name of a member does not resolve',
     remedy:
-      "Let that name resolve on all members' machines, by DNS or /etc/hosts. The name of a pod resolves only while the pod exists, and before it is ready only if its headless Service has publishNotReadyAddresses",
+      "Make sure that the name resolves on all members' machines, through DNS or /etc/hosts. The name of a pod resolves only while the pod exists, and before it is ready only if its headless Service has publishNotReadyAddresses",
   },
 };

@@ -47,11 +47,11 @@ export const incompleteLogs: Rule = (facts) => {
     : [];
   if (!hasUnread && doubts.length === 0) return [];
   const where = logs.length > 0 ? ` in ${coverageText(logs)}` : '';
-  const limit = hasUnread ? 'a part of the input could not be read' : 'the lines leave a doubt';
+  const limit = hasUnread ? 'a part of the input could not be read' : 'the lines are inconclusive';
   return [
     {
       id: 'incomplete',
-      title: `Incomplete: no present problem was seen${where}, but ${limit}`,
+      title: `Incomplete: no current problem was seen${where}, but ${limit}`,
       evidence: [...failures, ...doubts],
       next: [...inputSteps, ...(doubts.length > 0 ? [OBSERVE_STEP] : [])],
     },
@@ -68,7 +68,7 @@ export function doubtsAbout({ name, log }: Author, facts: Facts): readonly strin
   if (end === undefined && !hasServed && !isExcerpt(log)) {
     const when = lastTime === undefined ? '' : ` at ${timeText(lastTime)}`;
     doubts.push(
-      `the log of ${name} ends${when}, before it was ready to serve. It may still be starting, or was killed, as for exceeding a memory limit`,
+      `the log of ${name} ends${when}, before it was ready to serve. It may still be starting, or have been killed, for example for exceeding a memory limit`,
     );
   }
   const warnings = finalWarnings(log);

@@ -1,6 +1,7 @@
 /** What server logs show that is worth knowing, but is not known to be a problem now. */
 
 import { counted } from '../../../../base/counted.js';
+import { listText } from '../../../../base/list-text.js';
 import type { Facts } from '../../facts.js';
 import { isProcessError } from '../../log-messages.js';
 import {
@@ -15,7 +16,6 @@ import {
   timeText,
   unexplainedText,
 } from '../../log-state.js';
-import { listText } from '../../subjects.js';
 import { type Author, authorsIn, hasOnlyLogs, isRetired } from './authors.js';
 import { doubtsAbout } from './incomplete.js';
 import { stopsInLoop } from './restart-loop.js';
@@ -63,7 +63,7 @@ function overruledNotes({ name, log }: Author, { atMillis }: Facts): readonly st
   return [
     ...(event ? [`${name} serves, although ${eventText(event)}`] : []),
     ...(stops > 0
-      ? [`${name} serves, but was stopped ${stops} times in a row, which may be a restart loop`]
+      ? [`${name} is serving, but was stopped ${stops} times in a row, which may be a restart loop`]
       : []),
   ];
 }

@@ -33,7 +33,7 @@ export const restartLoops: Rule = (facts) =>
         ? senderSteps(author)
         : [
             {
-              text: "A process that exceeds its memory limit ends without a line. See the kernel's log on its machine",
+              text: 'A process that exceeds its memory limit is killed without logging anything. Check the kernel log on its machine',
               command: 'journalctl -k --grep=oom',
             },
             ...senderSteps(author).slice(0, 1),
@@ -81,7 +81,7 @@ function senderSteps(author: Author): readonly Step[] {
   }
   return [
     {
-      text: 'See the log of what runs it. Under Kubernetes, look for a failing liveness probe, and for a kubelet and a container runtime with different cgroup drivers; under systemd, for TimeoutStartSec',
+      text: 'Check the log of its supervisor. Under Kubernetes, look for a failing liveness probe, and for a kubelet and a container runtime with different cgroup drivers; under systemd, for TimeoutStartSec',
     },
   ];
 }

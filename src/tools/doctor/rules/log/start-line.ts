@@ -3,6 +3,7 @@
  * mistakes an error: the member only stays without a leader, or serves on its own.
  */
 
+import { listText } from '../../../../base/list-text.js';
 import { commandLine } from '../../advice.js';
 import type { Facts } from '../../facts.js';
 import {
@@ -59,13 +60,13 @@ function separateCluster(author: Author, facts: Facts): Verdict | undefined {
   if (witness === undefined && former === undefined) return undefined;
   return {
     id: 'other-cluster',
-    title: `${name} runs as a separate cluster, so it has other keys than the other members`,
+    title: `${name} runs as a separate cluster, so its keys differ from those of the other members`,
     evidence: [
       `it is the only member of the cluster ${log.clusterId}`,
       witness
         ? `${witness.name} still expects it at ${ownPeerUrls(log).join()}`
-        : `it was in the cluster ${former} before, and members of another cluster still call it`,
-      'this follows a start without data that did not join, a restore of one member, or --force-new-cluster',
+        : `it was in the cluster ${former} before, and members of another cluster still connect to it`,
+      'this happens when an empty member bootstraps instead of joining, when only one member is restored, or after --force-new-cluster',
     ],
     next: [examineStep(author, facts)],
   };
@@ -105,7 +106,7 @@ function listensOnLoopback(author: Author): Verdict | undefined {
     return undefined;
   return {
     id: 'not-listening',
-    title: `${author.name} listens only at ${listened.join(', ')}, but the other members expect it at ${url}`,
+    title: `${author.name} listens only at ${listText(listened)}, but the other members expect it at ${url}`,
     evidence: [],
     next: [
       ...setSteps(author, 'listen-peer-urls', urlText({ ...expected, host: '0.0.0.0' })),
@@ -127,7 +128,7 @@ function changedPeerUrl({ name, log }: Author, facts: Facts): Verdict | undefine
   return {
     id: shareAddress(listed, advertised) ? 'scheme-differs' : 'peer-url-differs',
     title: `${name} now advertises ${advertised.join()}, but the other members dial its old peer URL, ${listed.join()}`,
-    evidence: ['--initial-advertise-peer-urls counts only at the first start'],
+    evidence: ['--initial-advertise-peer-urls only takes effect when the member first starts'],
     next: [
       {
         text: 'Give it its old URL back. Or, if the others have quorum and can use the new URL, tell them',

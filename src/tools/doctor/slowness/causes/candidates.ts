@@ -44,7 +44,7 @@ export function unexplained(scene: Scene): Cause {
     confidence: 'unknown',
     evidence: [
       ...(haveWaited ? ['they spent their time waiting for Raft, not on their own work'] : []),
-      ...(busy.length > 0 ? [`${namesText(busy)} used much CPU meanwhile`] : []),
+      ...(busy.length > 0 ? [`${namesText(busy)} used a lot of CPU meanwhile`] : []),
       ...witnesses.flatMap((witness) => clues(scene, witness)),
       `candidates: ${candidates.join(', ')}`,
     ],
@@ -97,14 +97,14 @@ function decidingStep(scene: Scene): string {
     return "Add every member's server log with --log: it has the slow requests themselves, with their keys and clients";
   }
   if (witnesses.some((each) => wasBusy(scene, each))) {
-    return 'The process was at work, so find out what its clients began to do at that time';
+    return 'The process was busy, so find out what its clients began to do at that time';
   }
   if (witnesses.some(({ source }) => source === 'history' || source === 'sample')) {
     return "Look at the CPU use, throttling and memory pressure of the members' machines at that time";
   }
   if (facts.history === undefined) {
     const network = isAlone ? '' : `, ${ROUND_TRIPS} a slow network`;
-    return `The metrics of that time decide: ${FSYNCS} shows a slow disk${network}, and process_cpu_seconds_total the load. Add --prometheus, and the doctor reads them`;
+    return `Check the metrics from that time: ${FSYNCS} shows a slow disk${network}, and process_cpu_seconds_total the load. Add --prometheus, and the doctor reads them`;
   }
   return 'The metrics that were read do not cover this incident. If Prometheus has that time, choose a period that includes it';
 }

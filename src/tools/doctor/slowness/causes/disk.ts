@@ -137,7 +137,7 @@ function stepsFor({ facts }: Scene, slow: readonly Witness[]): Step[] {
   }
   if (slow.length > 1) steps.push({ text: 'Check whether these members share a host or storage' });
   if (slow.some(({ live }) => live !== undefined)) {
-    steps.push({ text: 'See on that machine how busy the disk is', command: 'iostat -x 1 5' });
+    steps.push({ text: 'Check on that machine how busy the disk is', command: 'iostat -x 1 5' });
   }
   return [
     ...steps,

@@ -63,7 +63,7 @@ export const LOADS = {
     holds: (scene, witness) => wasBusy(scene, witness) && hasFanOut(witness),
     subject: 'Events for very many watchers',
     advice:
-      'Each change is sent to every watcher of its key. Find the clients that watch the same keys, and make them share a watch, or put a gRPC proxy between',
+      'Each change is sent to every watcher of its key. Find the clients that watch the same keys, and make them share a watch, or put a gRPC proxy in between',
   },
   receivedBytes: {
     id: 'expensive-requests',

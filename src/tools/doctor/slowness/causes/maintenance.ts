@@ -46,7 +46,7 @@ export const defragmentation: Detector = (scene) => {
       evidence: signs.slice(0, MAX_NAMED_EVENTS).map(({ text }) => text),
       next: [
         {
-          text: 'etcd serves nothing while it defragments. Do it at a quiet time, one member after the other, and only when it frees much space',
+          text: 'etcd serves nothing while it defragments. Do it at a quiet time, one member at a time, and only when it frees a lot of space',
         },
       ],
     },
@@ -139,7 +139,9 @@ export const snapshot: Detector = (scene, found) => {
           .slice(0, 1)
           .map((event) => eventText(each, event)),
       ),
-      next: [{ text: "Take snapshots from a follower, and save them to another disk than etcd's" }],
+      next: [
+        { text: 'Take snapshots from a follower, and save them to a disk that etcd does not use' },
+      ],
     },
   ];
 };

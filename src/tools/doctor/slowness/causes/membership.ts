@@ -26,7 +26,7 @@ export const secondVoter: Detector = ({ facts, start, end, witnesses }) =>
         ],
         next: [
           {
-            text: 'Two voters need each other. Add a member as a learner, and promote it once it runs',
+            text: 'With two voters, quorum needs both. Add a member as a learner, and promote it once it is running',
           },
         ],
       },
@@ -54,7 +54,7 @@ export const noLeader: Detector = (scene) => {
   return [
     {
       id: 'quorum-lost',
-      title: `${namesText(members)} reached no quorum`,
+      title: `${namesText(members)} had no quorum`,
       confidence: 'likely',
       at: members,
       isMinor: outages.every(({ millis }) => shareOf(scene, millis) < MINOR_SHARE),
@@ -64,7 +64,7 @@ export const noLeader: Detector = (scene) => {
       ),
       next: [
         {
-          text: `Check whether the other members ran, and could be reached at their peer ports${recovery}`,
+          text: `Check whether the other members were running, and could be reached at their peer ports${recovery}`,
         },
       ],
     },

@@ -147,7 +147,7 @@ export const crashedMember: Detector = (scene) =>
       evidence: [`its last line before the restart is from ${clockText(crash.start)}`],
       next: [
         {
-          text: "The kubelet or systemd knows why it ended. For a kill for lack of memory, search the kernel's log on its machine",
+          text: 'The kubelet or systemd knows why it exited. To check for an OOM kill, search the kernel log on its machine',
           command: "journalctl _TRANSPORT=kernel | grep -i 'out of memory'",
         },
       ],

@@ -90,7 +90,7 @@ const COSTLY_REQUESTS: readonly CostlyRequest[] = [
     ownMillis: (shape, witness) =>
       shape.operation === 'delete' ? deletingMillis(shape, witness) : 0,
     title: (requests, members) => `The ${requests} held up ${members}`,
-    advice: 'Delete large ranges in parts of a few thousand keys',
+    advice: 'Delete large ranges in batches of a few thousand keys',
   },
   {
     id: 'large-lease',
@@ -178,7 +178,7 @@ function readSteps({ prefix, isPaginated }: RequestShape): Step[] {
   if (resource !== undefined) {
     return [
       {
-        text: `The API server reads for others. Its audit log names the caller: look for the verb "list" on ${resource} at that time`,
+        text: `The API server reads on behalf of its clients. Its audit log names the caller: look for the verb "list" on ${resource} at that time`,
       },
       {
         text: `Make that caller use an informer, or list with a ${isPaginated ? 'smaller ' : ''}limit`,

@@ -2,6 +2,7 @@
 
 import { nounFor } from '../../../../base/counted.js';
 import { humanizeBytes } from '../../../../base/go-format.js';
+import { listText } from '../../../../base/list-text.js';
 import { directoryOf, resourceAt } from '../../../decoding/object-key.js';
 import { timeText } from '../../../sources/time/moment.js';
 import type { Period } from '../../series/runs.js';
@@ -53,7 +54,7 @@ export function momentText(millis: number, beside: number): string {
 
 export function namesText(members: readonly { readonly name: string }[]): string {
   const names = members.map(({ name }) => name);
-  return names.length < 2 ? names.join() : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
+  return listText(names);
 }
 
 /** Returns the Kubernetes resource that a prefix selects, and the namespace if it selects one. */
