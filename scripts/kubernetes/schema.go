@@ -1,16 +1,17 @@
 // Command kubernetes writes what etcdkit knows about the values that Kubernetes stores:
 //
-//	go run . schema FILE     the fields of all stored types, for src/tools/decoding/gen/schema.ts
+//	go run . schema FOLDER   the stored resources and their fields, for src/tools/decoding/gen
 //	go run . fixtures FILE   objects as they are stored and as YAML, for the tests
 //
-// Both come from the API types of the Kubernetes release that go.mod names. To follow a newer
-// release, run `go get k8s.io/client-go@latest` and then both commands. Compress the fixtures with
-// `gzip -9n`.
+// Both come from the Kubernetes release that go.mod names. To follow a newer release, run
+// `go get k8s.io/client-go@latest`, change serverModule in resources.go, and run both commands.
+// Compress the fixtures with `gzip -9n`. If a resource has left the table, add it to `removed`.
 package main
 
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"sort"
@@ -36,12 +37,20 @@ var special = regexp.MustCompile(
 	`\.(Time|MicroTime|Duration|Quantity|IntOrString|RawExtension|FieldsV1)$`)
 
 func main() {
-	if len(os.Args) != 3 {
-		fmt.Fprintln(os.Stderr, "usage: go run . schema|fixtures FILE")
+	switch {
+	case len(os.Args) == 3 && os.Args[1] == "schema":
+		write(filepath.Join(os.Args[2], "schema.ts"), schemaFile())
+		write(filepath.Join(os.Args[2], "resources.ts"), resourcesFile())
+	case len(os.Args) == 3 && os.Args[1] == "fixtures":
+		write(os.Args[2], fixtureFile())
+	default:
+		fmt.Fprintln(os.Stderr, "usage: go run . schema FOLDER | fixtures FILE")
 		os.Exit(2)
 	}
-	work := map[string]func() string{"schema": schemaFile, "fixtures": fixtureFile}[os.Args[1]]
-	if err := os.WriteFile(os.Args[2], []byte(work()), 0o644); err != nil {
+}
+
+func write(path, text string) {
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		panic(err)
 	}
 }

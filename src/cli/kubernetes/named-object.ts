@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import type { Selection } from '../../tools/decoding/object-selector.js';
-import { isClusterWide, KindName } from '../../tools/decoding/resources.js';
+import { KindName } from '../../tools/decoding/resources.js';
 import { badArguments } from '../exit.js';
 
 const KIND_AND_NAME = /^([a-z][a-z\d.-]*)\/([^/]+)$/i;
@@ -30,7 +30,7 @@ export function withNamedObject(
   if (selection.kinds.length + selection.names.length > 0)
     throw badArguments(`${kind}/NAME cannot be used with --kind or --name`);
   // As in kubectl, the namespace does not matter to an object that has none.
-  const namespaces = isClusterWide(new KindName(kind).builtIn) ? [] : selection.namespaces;
+  const namespaces = new KindName(kind).builtIn?.isClusterWide ? [] : selection.namespaces;
   return {
     selection: { ...selection, namespaces, kinds: [kind], names: [name] },
     positionals: others,

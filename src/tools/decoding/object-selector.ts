@@ -51,9 +51,9 @@ export class SeveralRegistriesError extends Error {
   }
 }
 
-/** Returns whether a selection names a kind that Kubernetes itself does not have. */
+/** Returns whether a selection names a kind that may be a custom resource. */
 export function hasCustomKinds({ kinds }: Selection): boolean {
-  return kinds.some((kind) => new KindName(kind).builtIn === undefined);
+  return kinds.some((kind) => new KindName(kind).mayBeCustom);
 }
 
 /**
@@ -95,8 +95,8 @@ export class ObjectSelector {
     this.prefix = prefix;
     for (const kind of selection.kinds.map((typed) => new KindName(typed))) {
       const { builtIn } = kind;
-      if (builtIn === undefined) this.#customKinds.push(kind);
-      else this.#directories.add(builtIn.directory);
+      if (kind.mayBeCustom) this.#customKinds.push(kind);
+      if (builtIn !== undefined) this.#directories.add(builtIn.directory);
     }
     for (const resource of defined) this.define(resource);
   }
@@ -175,7 +175,7 @@ export class ObjectSelector {
   unknownKinds(directories: Iterable<string>): string[] {
     const known = [...this.defined, ...[...directories].map(undefinedResource)];
     return this.#customKinds
-      .filter((kind) => !known.some((resource) => kind.means(resource)))
+      .filter((kind) => !kind.builtIn && !known.some((resource) => kind.means(resource)))
       .map(({ typed }) => typed);
   }
 

@@ -1,7 +1,10 @@
+import { RESOURCES } from './gen/resources.js';
+
 /*
  * The resources that are built into Kubernetes, with the names that kubectl accepts for them and
  * the directories in which an API server stores them. A snapshot has no API server to ask, so this
  * table is what turns `--kind deploy` into the keys below `/registry/deployments/`.
+ * `scripts/kubernetes` generates it.
  */
 
 /** A type of objects, with the names that kubectl accepts for it. */
@@ -16,60 +19,15 @@ export interface Resource {
   readonly directory: string;
 }
 
-/** For each group, its kinds. The words after a kind are its short names. */
-const KINDS: Readonly<Record<string, string>> = {
-  '': 'ConfigMap cm, Endpoints ep, Event ev, LimitRange limits, Namespace ns, Node no, PersistentVolume pv, PersistentVolumeClaim pvc, Pod po, PodTemplate, ReplicationController rc, ResourceQuota quota, Secret, Service svc, ServiceAccount sa',
-  'admissionregistration.k8s.io':
-    'MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, MutatingWebhookConfiguration, ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding, ValidatingWebhookConfiguration',
-  'apiextensions.k8s.io': 'CustomResourceDefinition crd crds',
-  'apiregistration.k8s.io': 'APIService',
-  apps: 'ControllerRevision, DaemonSet ds, Deployment deploy, ReplicaSet rs, StatefulSet sts',
-  autoscaling: 'HorizontalPodAutoscaler hpa',
-  batch: 'CronJob cj, Job',
-  'certificates.k8s.io': 'CertificateSigningRequest csr, ClusterTrustBundle, PodCertificateRequest',
-  'coordination.k8s.io': 'Lease, LeaseCandidate',
-  'discovery.k8s.io': 'EndpointSlice',
-  'events.k8s.io': 'Event ev',
-  'flowcontrol.apiserver.k8s.io': 'FlowSchema, PriorityLevelConfiguration',
-  'internal.apiserver.k8s.io': 'StorageVersion',
-  'networking.k8s.io': 'IPAddress ip, Ingress ing, IngressClass, NetworkPolicy netpol, ServiceCIDR',
-  'node.k8s.io': 'RuntimeClass',
-  policy: 'PodDisruptionBudget pdb, PodSecurityPolicy psp',
-  'rbac.authorization.k8s.io': 'ClusterRole, ClusterRoleBinding, Role, RoleBinding',
-  'resource.k8s.io':
-    'DeviceClass, DeviceTaintRule, ResourceClaim, ResourceClaimTemplate, ResourceSlice',
-  'scheduling.k8s.io': 'PriorityClass pc',
-  'storage.k8s.io':
-    'CSIDriver, CSINode, CSIStorageCapacity, StorageClass sc, VolumeAttachment, VolumeAttributesClass vac',
-  'storagemigration.k8s.io': 'StorageVersionMigration',
-};
-
-const CLUSTER_WIDE_KINDS =
-  /^(Cluster|Mutating|Validating|CSI(Driver|Node)|StorageVersion)|Class$|^(Namespace|Node|PersistentVolume|CustomResourceDefinition|APIService|CertificateSigningRequest|FlowSchema|PriorityLevelConfiguration|IPAddress|ServiceCIDR|PodSecurityPolicy|DeviceTaintRule|ResourceSlice|VolumeAttachment)$/;
-
-/** The directories that are not named after the plural of their resource. */
-const DIRECTORIES: ReadonlyMap<string, string> = new Map([
-  ['apiservices', 'apiregistration.k8s.io/apiservices'],
-  ['customresourcedefinitions', 'apiextensions.k8s.io/customresourcedefinitions'],
-  ['endpoints', 'services/endpoints'],
-  ['ingresses', 'ingress'],
-  ['nodes', 'minions'],
-  ['podsecuritypolicies', 'podsecuritypolicy'],
-  ['replicationcontrollers', 'controllers'],
-  ['services', 'services/specs'],
-]);
+interface BuiltInResource extends Resource {
+  /** Whether its objects are in no namespace. */
+  readonly isClusterWide: boolean;
+  /** Whether it has only alpha and beta versions, which most clusters do not enable. */
+  readonly isPreview: boolean;
+}
 
 /** The resources of Kubernetes itself, those of the core group first. */
-export const BUILT_IN_RESOURCES: readonly Resource[] = Object.entries(KINDS).flatMap(
-  ([group, kinds]) =>
-    kinds.split(', ').map((line) => {
-      const [kind = '', ...shortNames] = line.split(' ');
-      const singular = kind.toLowerCase();
-      const plural = kind === 'Endpoints' ? singular : pluralOf(singular);
-      const directory = DIRECTORIES.get(plural) ?? plural;
-      return { plural, group, kind, aliases: [singular, ...shortNames], directory };
-    }),
-);
+export const BUILT_IN_RESOURCES: readonly BuiltInResource[] = RESOURCES;
 
 const BY_DIRECTORY: ReadonlyMap<string, Resource> = new Map(
   BUILT_IN_RESOURCES.toReversed().map((resource) => [resource.directory, resource]),
@@ -78,11 +36,6 @@ const BY_DIRECTORY: ReadonlyMap<string, Resource> = new Map(
 /** Returns the built-in resource that is stored in a directory. */
 export function builtInAt(directory: string): Resource | undefined {
   return BY_DIRECTORY.get(directory);
-}
-
-/** Whether the objects of a built-in resource are in no namespace. */
-export function isClusterWide(resource: Resource | undefined): boolean {
-  return resource !== undefined && CLUSTER_WIDE_KINDS.test(resource.kind);
 }
 
 /** Returns the regular English plural. */
@@ -112,9 +65,16 @@ export class KindName {
         : [rest.join('.'), ...(hasVersion ? [rest.slice(1).join('.')] : [])];
   }
 
-  /** As in kubectl, a built-in resource comes before custom resources of the same name. */
-  get builtIn(): Resource | undefined {
+  get builtIn(): BuiltInResource | undefined {
     return BUILT_IN_RESOURCES.find((resource) => this.means(resource));
+  }
+
+  /**
+   * As in kubectl, a built-in resource hides custom resources of the same name. A preview does not,
+   * because the cluster probably lacks it: `workloads` usually means those of Kueue.
+   */
+  get mayBeCustom(): boolean {
+    return this.builtIn?.isPreview ?? true;
   }
 
   means({ plural, group, aliases }: Pick<Resource, 'plural' | 'group' | 'aliases'>): boolean {
