@@ -4,6 +4,7 @@ import type { Logger } from '../../base/logger.js';
 import type { MetricRegistry } from '../../base/metrics/registry.js';
 import { readPipe } from '../../base/platform/files/pipes.js';
 import type { Clock, Timer } from '../../base/platform/time/clock.js';
+import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import type { BackgroundJob } from '../../member/background-job.js';
 import type { LocalMember } from '../../member/local-member.js';
 import { runOnSchedule, Schedule } from '../../tools/backup/making/schedule.js';
@@ -98,7 +99,7 @@ export class LeaderBackups {
       work: (due) => this.#backUp(member, due, signal),
       onFailure: (error, retryMillis) => {
         logger.warn('failed to back up the cluster', {
-          to: this.#options.config.to,
+          to: withoutUrlSecrets(this.#options.config.to),
           error: errorMessage(error),
           'next-attempt':
             retryMillis === undefined ? 'as scheduled' : `in ${formatGoMillis(retryMillis)}`,
@@ -106,7 +107,7 @@ export class LeaderBackups {
         this.#recordFailure();
       },
       onOverdue: (running) => {
-        const { to } = this.#options.config;
+        const to = withoutUrlSecrets(this.#options.config.to);
         logger.warn('the backup has not ended, and the next one is due', { to, running });
         this.#recordFailure();
       },

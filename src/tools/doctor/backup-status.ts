@@ -1,10 +1,11 @@
 import { counted } from '../../base/counted.js';
 import { errorMessage } from '../../base/errors.js';
+import { shownLocation } from '../../base/url-secrets.js';
 import { clockWarning, type Inventory } from '../backup/inventory.js';
 import { lastDrillOf, problemOf, type Verification } from '../backup/manifest.js';
 import { isoText, lengthText } from '../backup/period.js';
 import { inventoryWithin } from '../backup/stores/inventory-within.js';
-import { isBucket } from '../backup/stores/open-store.js';
+import { isUrl } from '../backup/stores/open-store.js';
 import { looksReset } from '../backup/timelines/reset.js';
 import type { DrilledReset } from './facts.js';
 
@@ -40,7 +41,7 @@ async function storeStatus(
   location: string,
   clusterId: string | undefined,
 ): Promise<{ notes: string[]; reset?: Omit<DrilledReset, 'isOnlyStore'> | undefined }> {
-  const place = isBucket(location) ? location.replace(/\?.*/s, '') : location;
+  const place = isUrl(location) ? shownLocation(location) : location;
   try {
     const inventory = await inventoryWithin(location, MAX_WAIT_MILLIS);
     if (inventory.entries.length === 0) return { notes: [`There are no backups in ${place}`] };

@@ -1,6 +1,7 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
+import { shownLocation } from '../../base/url-secrets.js';
 
 /*
  * scp, rsync, Borg and restic name another machine with a colon, as in `user@host:dir` and
@@ -31,8 +32,7 @@ export async function checkLocalPath(path: string, advice: string): Promise<stri
   const isRemote = REMOTE_SPELLINGS.some((spelling) => spelling.test(path));
   if (!isRemote && !MAYBE_REMOTE.test(path)) return undefined;
   const exists = (await nodeFs.stat(path)) !== undefined;
-  // restic's `rest:https://user:password@host` has a secret, and so may the query of a URL.
-  const shown = shownText(path.replace(/\/\/.*@/s, '//***@').replace(/\?.*/s, ''));
+  const shown = shownText(shownLocation(path));
   if (isRemote && !exists) {
     const message = `${shown} looks like a remote location, but would be a path on this machine`;
     const hint = `${advice}\nFor a local path with this name, put ./ before it.`;

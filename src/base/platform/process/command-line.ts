@@ -1,3 +1,5 @@
+import { withoutUrlSecrets } from '../../url-secrets.js';
+
 /**
  * Returns the path of the script that this process runs, and its arguments. Unlike in etcd,
  * passwords such as the discovery password are replaced by `***`.
@@ -12,7 +14,7 @@ export function withoutPasswords(argv: readonly string[]): string[] {
     const before = argv[index - 1] ?? '';
     if (/^--?[a-z-]*(password|user)$/.test(before)) return withoutPassword(before, argument);
     const [, flag, value] = /^(--?[a-z-]+)=(.*)/s.exec(argument) ?? [];
-    if (flag === undefined || value === undefined) return withoutLogins(argument);
+    if (flag === undefined || value === undefined) return withoutUrlSecrets(argument);
     return `${flag}=${withoutPassword(flag, value)}`;
   });
 }
@@ -23,9 +25,5 @@ export function withoutPasswords(argv: readonly string[]): string[] {
  */
 export function withoutPassword(name: string, value: string): string {
   if (/password$/i.test(name)) return '***';
-  return /user$/i.test(name) ? value.replace(/:.*/s, ':***') : withoutLogins(value);
-}
-
-export function withoutLogins(text: string): string {
-  return text.replace(/:\/\/[^/\s]*@/g, '://***@');
+  return /user$/i.test(name) ? value.replace(/:.*/s, ':***') : withoutUrlSecrets(value);
 }

@@ -14,7 +14,7 @@ import {
 } from '../../../base/flags/declaration.js';
 import { FlagSet, type NamedFlag } from '../../../base/flags/flag-set.js';
 import { quoteGo } from '../../../base/go-format.js';
-import { withoutLogins } from '../../../base/platform/process/command-line.js';
+import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 
 /** The command line cannot be parsed. The message matches Go's flag parser (pflag or flag). */
 export class ParseError extends Error {
@@ -107,7 +107,7 @@ class Parser {
   #long(word: string): void {
     const body = word.slice(2);
     if (body.startsWith('-') || body.startsWith('=')) {
-      throw new ParseError(`bad flag syntax: ${withoutLogins(word)}`);
+      throw new ParseError(`bad flag syntax: ${withoutUrlSecrets(word)}`);
     }
     const equals = body.indexOf('=');
     const name = equals < 0 ? body : body.slice(0, equals);
@@ -145,7 +145,7 @@ class Parser {
       const named = this.#flags.findShort(letter);
       if (named === undefined) {
         throw new ParseError(
-          `unknown shorthand flag: ${quoteLetter(letter)} in -${withoutLogins(group)}`,
+          `unknown shorthand flag: ${quoteLetter(letter)} in -${withoutUrlSecrets(group)}`,
         );
       }
       if (group.length > 2 && group[1] === '=') {

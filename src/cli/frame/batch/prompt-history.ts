@@ -10,6 +10,7 @@ import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { userDirectory } from '../../../base/platform/files/user-files.js';
 import { replaceFile } from '../../../base/platform/files/whole-file.js';
+import { hasUrlSecret } from '../../../base/url-secrets.js';
 import type { Terminal } from '../terminal/terminal.js';
 
 /**
@@ -32,8 +33,6 @@ const SECRETS = [
   // user add NAME:PASSWORD, and a password as a further argument
   /(^|\s)us(er?)?\s.*:/,
   /(^|\s)us(er?)?\s+(add|passwd)\s+\S+\s+[^\s-]/,
-  // A URL with credentials or a signature
-  /:\/\/[^\s/]*:[^\s/]*@|[?&]sig=/,
   // A put whose key or value speaks of a secret
   /(^|\s)pu?t?\s.*(passw|pwd|secret|token|credential)/i,
 ];
@@ -41,7 +40,7 @@ const SECRETS = [
 /** Whether a line stays out of the history: it may have a password, or begins with a space. */
 export function isPrivateLine(line: string): boolean {
   if (line.length > MAX_LINE_LENGTH || line.startsWith(' ')) return true;
-  return SECRETS.some((pattern) => pattern.test(line));
+  return hasUrlSecret(line) || SECRETS.some((pattern) => pattern.test(line));
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path';
 import type { Flags } from '../../../base/flags/declaration.js';
+import { hasUrlSecret } from '../../../base/url-secrets.js';
 import { badArguments } from '../../exit.js';
 import { EMPTY_HINT } from '../args/empty-values.js';
 import type { ParsedArguments } from '../args/flag-set.js';
@@ -18,8 +19,6 @@ import {
 
 /** The path that a shell passes for `<(command)`. It is valid only while this process runs. */
 const PIPE_PATH = /^\/(dev|proc\/self)\/fd\//;
-/** A URL with `user:password@`, or with the signature of an Azure access token. */
-const URL_WITH_CREDENTIALS = /^\w+:\/\/[^?]*:[^?]*@|[?&]sig=/;
 
 /**
  * Returns the new value of each setting that changes, with undefined for one that is removed. Warns
@@ -94,7 +93,7 @@ function storedBackupLocations(locations: readonly string[]): string[] | undefin
   if (locations.includes(''))
     throw badArguments('--backups must not be empty', { hint: EMPTY_HINT });
   // `context list` and warnings print the URL, and would reveal credentials in it.
-  if (locations.some((each) => URL_WITH_CREDENTIALS.test(each)))
+  if (locations.some(hasUrlSecret))
     throw badArguments('the URL of --backups must not contain credentials');
   return locations.map((each) => (each.includes('://') ? each : storedPath(each)));
 }

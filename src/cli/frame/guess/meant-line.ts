@@ -3,8 +3,8 @@
  * found the command that was meant. Passwords are left out of it, because errors end up in logs.
  */
 
-import { withoutLogins } from '../../../base/platform/process/command-line.js';
 import { shellWord } from '../../../base/shell-word.js';
+import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import { CONNECTION_FLAGS, CONTEXT_FLAGS } from '../catalog/global-flags.js';
 import type { ManifestCommand } from '../catalog/manifest.js';
 import type { Match } from './match-phrase.js';
@@ -113,7 +113,9 @@ export function maxArguments({ usage }: ManifestCommand): number {
 function flagText({ name, spelling, value }: MeantFlag): string {
   if (value === undefined) return spelling;
   if (SECRET_FLAGS.test(name)) return `${spelling} ${name.toUpperCase().replace(/.*-/, '')}`;
-  const shown = shellWord(LOGIN_FLAGS.test(name) ? withoutPassword(value) : withoutLogins(value));
+  const shown = shellWord(
+    LOGIN_FLAGS.test(name) ? withoutPassword(value) : withoutUrlSecrets(value),
+  );
   // Write `--flag=value` where a separate word might be misread: after a switch, which takes `true`
   // or `false` only in that form; after `--prefix`, whose value is optional; and for the value `-`.
   const needsEquals = /^(-|(true|false|[01tf])$)/i.test(value) || name === 'prefix';

@@ -1,25 +1,15 @@
 import type { StorageSharedKeyCredential } from '@azure/storage-blob';
 import type { Environment } from '../../../client/proxy.js';
-import {
-  type BucketLocation,
-  type BucketUrlRules,
-  endpointOf,
-  parseBucketUrl,
-} from '../bucket/bucket-url.js';
+import { type BucketLocation, endpointOf, parseBucketUrl } from '../bucket/bucket-url.js';
 import { loadOptionalSdk } from '../bucket/optional-sdk.js';
 import { StoreLocationError } from '../store.js';
+import { AZURE_KIND } from './azure-kind.js';
 
 /*
  * Works out the container, the storage account and the endpoint of an `az://` URL, from the URL
  * itself and from the `AZURE_STORAGE_*` variables.
  */
 
-const RULES: BucketUrlRules = {
-  scheme: 'az',
-  noun: 'container',
-  names: /^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/,
-  options: ['account'],
-};
 /** Valid names of storage accounts. The name is checked because it becomes part of a host name. */
 const ACCOUNT = /^[a-z0-9]{3,24}$/;
 /** The host of an account's service, in any of Azure's clouds. */
@@ -47,7 +37,7 @@ export interface Connection {
  * @throws StoreLocationError; StoreError if the SDK is not installed
  */
 export function parseAzureLocation(text: string, environment: Environment): AzureLocation {
-  const { location, options } = parseBucketUrl(text, RULES);
+  const { location, options } = parseBucketUrl(text, AZURE_KIND);
   const connection = connectionOf(environment);
   const account =
     options.get('account') ??

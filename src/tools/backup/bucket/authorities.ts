@@ -1,6 +1,7 @@
 import { TextError } from '../../../base/decode-text.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import type { BucketOptions } from './bucket.js';
+import type { BucketKind } from './bucket-kind.js';
 
 /**
  * Returns the additional certificate authorities to trust for the connection to a bucket, for
@@ -8,7 +9,7 @@ import type { BucketOptions } from './bucket.js';
  * `AWS_CA_BUNDLE`, as with other cloud tools. Returns undefined if there are none.
  */
 export async function trustedAuthorities(
-  location: string,
+  { authoritiesVariable }: BucketKind,
   { environment, readText, onWarning }: BucketOptions,
 ): Promise<string[] | undefined> {
   // These environment variables often name files that no longer exist, so an unreadable file is no
@@ -20,10 +21,10 @@ export async function trustedAuthorities(
     });
     return text?.includes('CERTIFICATE-----') ? [text] : [];
   };
-  const bundle = /^s3:/i.test(location) ? environment.AWS_CA_BUNDLE : undefined;
+  const bundle = authoritiesVariable && environment[authoritiesVariable];
   const own = await certificatesIn(bundle);
   if (bundle && own.length === 0) {
-    onWarning?.(`AWS_CA_BUNDLE: no certificate in PEM can be read from ${bundle}`);
+    onWarning?.(`${authoritiesVariable}: no certificate in PEM can be read from ${bundle}`);
   }
   own.push(...(await certificatesIn(environment.SSL_CERT_FILE)));
   if (own.length === 0) return undefined;

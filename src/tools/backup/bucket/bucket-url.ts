@@ -1,5 +1,7 @@
 import { parseGoDuration } from '../../../base/go-format.js';
+import { hasLogin, shownLocation, withoutUrlSecrets } from '../../../base/url-secrets.js';
 import { StoreLocationError } from '../store.js';
+import { type BucketKind, urlFormOf } from './bucket-kind.js';
 
 /*
  * Parses the parts of a bucket's URL that are the same for all clouds, as in
@@ -11,17 +13,6 @@ const COMMON_OPTIONS = ['instance-role', 'timeout'];
 const DEFAULT_TIMEOUT_MILLIS = 20_000;
 const MAX_TIMEOUT_MILLIS = 60 * 60 * 1000;
 const LOOPBACK = /^(127(\.\d+){3}|\[::1\]|localhost)$/;
-
-/** How the URLs of one cloud look. */
-export interface BucketUrlRules {
-  readonly scheme: string;
-  /** What the cloud calls a bucket. */
-  readonly noun: 'bucket' | 'container';
-  /** Valid names. Other characters cannot work, because the name is used in hosts and paths. */
-  readonly names: RegExp;
-  /** The options besides those of all clouds. */
-  readonly options: readonly string[];
-}
 
 /** What the URLs of all clouds say. */
 export interface BucketLocation {
@@ -44,22 +35,22 @@ type UrlOptions = ReadonlyMap<string, string>;
  */
 export function parseBucketUrl(
   text: string,
-  rules: BucketUrlRules,
+  kind: BucketKind,
 ): { readonly location: BucketLocation; readonly options: UrlOptions } {
-  const { scheme, noun } = rules;
-  const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url?.protocol !== `${scheme}:` || url.host === '' || url.hash !== '') {
-    const form = `${scheme}://${noun.toUpperCase()}/PREFIX?OPTION=VALUE&...`;
-    throw new StoreLocationError(`a ${noun} is given as ${form}`);
-  }
-  if (url.username !== '' || url.password !== '') {
+  const { scheme, noun } = kind;
+  // This precedes parsing, which would take the rest of a key with a slash for the prefix.
+  if (hasLogin(text)) {
     throw new StoreLocationError(`access keys belong in the environment, not in the ${noun} URL`);
   }
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url?.protocol !== `${scheme}:` || url.host === '' || url.hash !== '') {
+    throw new StoreLocationError(`a ${noun} is given as ${urlFormOf(kind)}?OPTION=VALUE&...`);
+  }
   const bucket = url.host;
-  if (!rules.names.test(bucket)) {
+  if (!kind.names.test(bucket)) {
     throw new StoreLocationError(`"${bucket}" cannot be the name of a ${noun}`);
   }
-  const options = optionsOf(url, rules);
+  const options = optionsOf(url, kind);
   const location = {
     bucket,
     title: `${scheme}://${bucket}`,
@@ -96,12 +87,11 @@ export function endpointOf(
   }
   const text = endpoint.includes('://') ? endpoint : `https://${endpoint}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url !== undefined && url.username + url.password !== '') {
+  if (hasLogin(text)) {
     throw new StoreLocationError('the endpoint must not contain a user name or a password');
   }
   if (url === undefined || !/^https?:$/.test(url.protocol)) {
-    // The query is left out of the message, because it may be a secret signature.
-    const shown = endpoint.replace(/\?.*/s, '');
+    const shown = shownLocation(endpoint);
     throw new StoreLocationError(`the endpoint "${shown}" is not an http or https URL`);
   }
   return url;
@@ -135,7 +125,9 @@ function timeoutOf(text: string | undefined): number {
   return millis;
 }
 
-function optionsOf({ searchParams }: URL, { scheme, options }: BucketUrlRules): UrlOptions {
+function optionsOf({ search }: URL, { scheme, options }: BucketKind): UrlOptions {
+  // No option needs a secret, and the message about an invalid option quotes its value.
+  const searchParams = new URLSearchParams(withoutUrlSecrets(search));
   const known = ['endpoint', ...options, ...COMMON_OPTIONS];
   for (const name of searchParams.keys()) {
     if (known.includes(name)) continue;

@@ -1,17 +1,6 @@
 import type { Environment } from '../../../client/proxy.js';
-import {
-  type BucketLocation,
-  type BucketUrlRules,
-  endpointOf,
-  parseBucketUrl,
-} from '../bucket/bucket-url.js';
-
-const RULES: BucketUrlRules = {
-  scheme: 'gs',
-  noun: 'bucket',
-  names: /^[a-z0-9][a-z0-9._-]{1,220}[a-z0-9]$/,
-  options: [],
-};
+import { type BucketLocation, endpointOf, parseBucketUrl } from '../bucket/bucket-url.js';
+import { GOOGLE_KIND } from './google-kind.js';
 
 /** A bucket in Google Cloud Storage, and how to reach it. */
 export interface GoogleLocation extends BucketLocation {
@@ -25,7 +14,7 @@ export interface GoogleLocation extends BucketLocation {
  * @throws StoreLocationError
  */
 export function parseGoogleLocation(text: string, environment: Environment): GoogleLocation {
-  const { location, options } = parseBucketUrl(text, RULES);
+  const { location, options } = parseBucketUrl(text, GOOGLE_KIND);
   const { STORAGE_EMULATOR_HOST: host, GOOGLE_CLOUD_UNIVERSE_DOMAIN: domain } = environment;
   const emulator = host && !host.includes('://') ? `http://${host}` : host;
   const endpoint = endpointOf(options, () => emulator, 'Google');

@@ -2,25 +2,19 @@ import { errorMessage } from '../../../base/errors.js';
 import type { Environment } from '../../../client/proxy.js';
 import {
   type BucketLocation,
-  type BucketUrlRules,
   booleanOf,
   endpointOf,
   parseBucketUrl,
 } from '../bucket/bucket-url.js';
 import { StoreLocationError } from '../store.js';
 import { loadSdk, SDK_SETTINGS } from './aws-sdk.js';
+import { S3_KIND } from './s3-kind.js';
 
 /*
  * Works out the region, the endpoint and the server-side encryption for an `s3://` URL, from the
  * URL itself, the `AWS_*` variables and the user's AWS profile.
  */
 
-const RULES: BucketUrlRules = {
-  scheme: 's3',
-  noun: 'bucket',
-  names: /^[a-z0-9][a-z0-9._-]{1,61}[a-z0-9]$/i,
-  options: ['region', 'path-style', 'sse', 'sse-kms-key-id'],
-};
 const ENCRYPTIONS = ['AES256', 'aws:kms', 'aws:kms:dsse'] as const;
 const IP_ADDRESS = /^[\d.]+$|^\[/;
 const DEFAULT_REGION = 'us-east-1';
@@ -64,7 +58,7 @@ export function parseS3Location(
   environment: Environment,
   profile: ProfileDefaults = {},
 ): S3Location {
-  const { location, options } = parseBucketUrl(text, RULES);
+  const { location, options } = parseBucketUrl(text, S3_KIND);
   const { bucket } = location;
   const region =
     options.get('region') ||

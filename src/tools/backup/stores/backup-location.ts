@@ -3,6 +3,7 @@ import { unescape as percentDecoded } from 'node:querystring';
 import { quoteGo } from '../../../base/go-format.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
+import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import type { CatalogOptions } from '../catalog.js';
 import { type Inventory, readInventory } from '../inventory.js';
 import { backupOf, isBackupName, type Manifest, ManifestError } from '../manifest.js';
@@ -74,7 +75,7 @@ export async function backupTargets(
   }
   const others = (await store.list()).slice(-SHOWN_FILES).map(({ name }) => quoteGo(name));
   const hint = `to read the snapshot of another tool, name its file; among the files are ${others.join(', ')}`;
-  const message = `there are no backups in ${location}`;
+  const message = `there are no backups in ${withoutUrlSecrets(location)}`;
   throw new ToolError('failed', message, others.length === 0 ? {} : { hint });
 }
 

@@ -7,9 +7,15 @@ import { readBytes } from '../../../base/platform/files/whole-file.js';
 import { nodeEnvironment } from '../../../base/platform/process/node-environment.js';
 import { nodeRandom } from '../../../base/platform/random/node-random.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { shownLocation } from '../../../base/url-secrets.js';
 import { checkLocalPath } from '../../files/remote-spelling.js';
+import { AZURE_KIND } from '../azure/azure-kind.js';
+import { trustedAuthorities } from '../bucket/authorities.js';
 import type { BucketOptions } from '../bucket/bucket.js';
+import { type BucketKind, urlFormOf } from '../bucket/bucket-kind.js';
 import { ABANDONED_MILLIS } from '../claims.js';
+import { GOOGLE_KIND } from '../google/google-kind.js';
+import { S3_KIND } from '../s3/s3-kind.js';
 import { type BackupStore, StoreLocationError } from '../store.js';
 import { DirectoryStore } from './directory-store.js';
 import { remoteAdvice } from './remote-advice.js';
@@ -23,12 +29,22 @@ const URL_SCHEME = /^[a-z][a-z0-9+.-]*:\/\//i;
 
 type OpenBucket = (location: string, options: BucketOptions) => Promise<BackupStore>;
 
-/** The clouds, by the schemes of their URLs. The code of each is loaded only when it is needed. */
-const CLOUDS = new Map<string, () => Promise<OpenBucket>>([
-  ['s3://', async () => (await import('../s3/open-s3-store.js')).openS3Store],
-  ['az://', async () => (await import('../azure/open-azure-store.js')).openAzureStore],
-  ['gs://', async () => (await import('../google/open-google-store.js')).openGoogleStore],
-]);
+interface Cloud extends BucketKind {
+  /** Loads the cloud's parser and requests, which only its own URLs need. */
+  readonly load: () => Promise<OpenBucket>;
+}
+
+const CLOUDS: readonly Cloud[] = [
+  { ...S3_KIND, load: async () => (await import('../s3/open-s3-store.js')).openS3Store },
+  {
+    ...AZURE_KIND,
+    load: async () => (await import('../azure/open-azure-store.js')).openAzureStore,
+  },
+  {
+    ...GOOGLE_KIND,
+    load: async () => (await import('../google/open-google-store.js')).openGoogleStore,
+  },
+];
 
 /**
  * Returns the store at a location: a directory, or `SCHEME://BUCKET/PREFIX?OPTION=VALUE&...`.
@@ -40,20 +56,16 @@ export async function openStore(
   location: string,
   onWarning?: (warning: string) => void,
 ): Promise<BackupStore> {
-  const load = cloudOf(location);
-  if (load !== undefined) {
-    const { trustedAuthorities } = await import('../bucket/authorities.js');
+  const cloud = cloudOf(location);
+  if (cloud !== undefined) {
+    const open = await cloud.load();
     const options = bucketOptions();
-    return (await load())(location, {
-      ...options,
-      ca: await trustedAuthorities(location, options),
-    });
+    return open(location, { ...options, ca: await trustedAuthorities(cloud, options) });
   }
   if (isUrl(location)) {
-    // The message leaves out the URL's user, password and query, because the query may hold a
-    // secret too, such as a signature.
-    const shown = location.replace(/\/\/.*@/, '//***@').replace(/\?.*/s, '');
-    const message = `backups are kept in a directory or at s3://BUCKET/PREFIX, az://CONTAINER/PREFIX or gs://BUCKET/PREFIX, not at ${shown}`;
+    const forms = CLOUDS.map(urlFormOf);
+    const known = `${forms.slice(0, -1).join(', ')} or ${forms.at(-1)}`;
+    const message = `backups are kept in a directory or at ${known}, not at ${shownLocation(location)}`;
     throw new StoreLocationError(message);
   }
   const warning = await checkLocalPath(location, remoteAdvice(location));
@@ -69,8 +81,8 @@ export function isBucket(location: string): boolean {
   return cloudOf(location) !== undefined;
 }
 
-function cloudOf(location: string): (() => Promise<OpenBucket>) | undefined {
-  return CLOUDS.get(URL_SCHEME.exec(location)?.[0].toLowerCase() ?? '');
+function cloudOf(location: string): Cloud | undefined {
+  return CLOUDS.find(({ scheme }) => location.toLowerCase().startsWith(`${scheme}://`));
 }
 
 /** Matches the name of a snapshot in the temporary directory. `SnapshotFile` adds the `.part`. */

@@ -1,9 +1,11 @@
 import { shellWord } from '../../../base/shell-word.js';
+import { shownLocation } from '../../../base/url-secrets.js';
 
 /** Says how to reach the place that a user has named in the spelling of restic or scp. */
 export function remoteAdvice(location: string): string {
-  const [, host = '', path = ''] = /^(?:sftp:)?((?:\[.*?\]|[^:])*):(.*)$/s.exec(location) ?? [];
-  const url = bucketUrl(host.toLowerCase(), path.replace(/^\/+|\?.*/gs, ''));
+  const shown = shownLocation(location).replace('***@', '');
+  const [, host = '', path = ''] = /^(?:sftp:)?((?:\[.*?\]|[^:])*):(.*)$/s.exec(shown) ?? [];
+  const url = bucketUrl(host.toLowerCase(), path.replace(/^\/+/, ''));
   if (url !== undefined) return `Write the bucket as ${shellWord(url)}`;
   if (/^(?:b2|swift|rest|rclone|sftp)$/i.test(host)) {
     return "Mount the storage, or use its S3 interface: 's3://BUCKET/PREFIX?endpoint=URL'";

@@ -4,6 +4,8 @@
  * tokens and private keys.
  */
 
+import { withoutUrlSecrets } from '../../../../base/url-secrets.js';
+
 /** The names of settings and fields whose values may be secret. */
 export const SECRET_NAME = /passw|secret|token(?!-ttl)|credential|(^|-)user$|^discovery(-proxy)?$/i;
 
@@ -14,13 +16,11 @@ const MIN_SECRET_LENGTH = 4;
 const MASK = '***';
 
 /**
- * Each pattern with its replacement. In order: a PEM block, the login in a URL, a JSON web token,
- * an Authorization header, `password=...`, `--password ...`, and the user, key or value of a logged
- * request.
+ * Each pattern with its replacement. In order: a PEM block, a JSON web token, an Authorization
+ * header, `password=...`, `--password ...`, and the user, key or value of a logged request.
  */
 const PATTERNS: readonly (readonly [RegExp, string])[] = [
   [/-----BEGIN .*/s, MASK],
-  [/:\/\/[^@/\s]*@/g, `://${MASK}@`],
   [/\beyJ[\w-]+\.[\w.-]+/g, MASK],
   [/\b(bearer|basic) \S{8,}/gi, `$1 ${MASK}`],
   [/((?:passw|secret|token|credential)[\w-]{0,20}\\?"? ?[:=] ?)("[^"]*"|\S+)/gi, `$1${MASK}`],
@@ -37,5 +37,8 @@ export function withoutSecrets(text: string, known: readonly string[] = []): str
   const masked = known
     .filter(({ length }) => length >= MIN_SECRET_LENGTH)
     .reduce((rest, secret) => rest.replaceAll(secret, MASK), text);
-  return PATTERNS.reduce((rest, [pattern, mask]) => rest.replace(pattern, mask), masked);
+  return PATTERNS.reduce(
+    (rest, [pattern, mask]) => rest.replace(pattern, mask),
+    withoutUrlSecrets(masked),
+  );
 }
