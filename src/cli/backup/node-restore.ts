@@ -7,6 +7,7 @@ import type { DecryptionKeys } from '../../tools/backup/encryption/encryption-ke
 import { nodeName } from '../../tools/backup/included/archive-name.js';
 import { untriedKeyNotes } from '../../tools/backup/included/at-rest-keys.js';
 import { isoText } from '../../tools/backup/period.js';
+import { outdatedMembersText } from '../../tools/backup/restore/known-members.js';
 import {
   memberStartedBy,
   missingFileWarning,
@@ -30,7 +31,6 @@ import { THIS_NODE } from '../frame/connection/static-pod.js';
 import type { NodeReport } from './node-report.js';
 import { type BACKUP_RESTORE_FLAGS, dataTargetOf } from './restore-flags.js';
 import { keyFlagsOf } from './restore-words.js';
-import { outdatedMembersText } from './restored-members.js';
 
 /*
  * Applies `--kubeadm`, `--static-pod`, `--with-files` and `--files-to` to `backup restore`: turns the

@@ -1,17 +1,15 @@
 import { quoteGo } from '../../base/go-format.js';
+import type { RestoredData } from '../../tools/backup/restore/restore.js';
 import { type NodeReport, nodeJson, nodeLines, podSteps } from './node-report.js';
 
 /** What `backup restore` has created. */
-export interface RestoreReport {
+export interface RestoreReport extends RestoredData {
   /** The revision of the keys; undefined if the snapshot has no manifest. */
   readonly revision: number | undefined;
   readonly bumpRevision: bigint;
   readonly isForKubernetes: boolean;
-  readonly members: readonly { readonly name: string; readonly directory: string }[];
   /** Whether all members of the cluster were restored. */
   readonly isWholeCluster: boolean;
-  /** The alarms that the restored cluster starts with. */
-  readonly alarms: readonly string[];
   /** The snapshot file that was written instead of data directories. */
   readonly snapshot?: string | undefined;
   readonly node?: NodeReport | undefined;

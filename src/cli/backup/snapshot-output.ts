@@ -3,13 +3,13 @@ import { isDirectory, isFile } from '../../base/platform/files/path-kinds.js';
 import { isReadOnce, isStandardOutput } from '../../base/platform/files/places.js';
 import { withWholeFile } from '../../base/platform/files/whole-file.js';
 import { shellWord } from '../../base/shell-word.js';
+import type { SnapshotDestination } from '../../tools/backup/restore/restore.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 
 /** Where `backup restore` writes a snapshot: a new file, a pipe, or standard output. */
-export interface SnapshotOutput {
+interface SnapshotOutput extends SnapshotDestination {
   readonly isStdout: boolean;
-  write(chunks: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
 /** @throws CommandFailure for a terminal, and for an existing file, which may be a newer snapshot */
@@ -20,6 +20,7 @@ export async function snapshotOutput(path: string, terminal: Terminal): Promise<
         'a snapshot is binary: redirect standard output, or use --to-snapshot FILE',
       );
     return {
+      kind: 'snapshot',
       isStdout: true,
       async write(chunks) {
         for await (const chunk of chunks) {
@@ -36,6 +37,7 @@ export async function snapshotOutput(path: string, terminal: Terminal): Promise<
       `${shellWord(path)} exists, and a restore overwrites nothing`,
     );
   return {
+    kind: 'snapshot',
     isStdout: false,
     write: (chunks) =>
       withWholeFile(nodeFs, path, { isNew }, async (file) => {

@@ -16,24 +16,29 @@ import {
 } from '../../cli/backup/restore-flags.js';
 import { type RestoreReport, reportJson, reportText } from '../../cli/backup/restore-report.js';
 import { restoreWords } from '../../cli/backup/restore-words.js';
-import { withKnownMembers } from '../../cli/backup/restored-members.js';
-import { type SnapshotOutput, snapshotOutput } from '../../cli/backup/snapshot-output.js';
+import { snapshotOutput } from '../../cli/backup/snapshot-output.js';
 import { chosenLocation, storeArguments, warningsTo } from '../../cli/backup/store-arguments.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { dataDirectoryOf, RestoreCommand } from '../../cli/frame/bases/restore-command.js';
+import {
+  dataDirectoryOf,
+  memberOf,
+  RestoreCommand,
+} from '../../cli/frame/bases/restore-command.js';
 import { PROGRAMS, type ProgramName, type Section } from '../../cli/frame/catalog/programs.js';
 import { harmlessVariables } from '../../cli/frame/connection/environment.js';
 import { callFailure, Session } from '../../cli/frame/connection/session.js';
-import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
 import { isJson } from '../../cli/reading.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState } from '../../cli/sources/source-flags.js';
 import { RpcError } from '../../protocol/proto/errors.js';
-import { restoreCluster } from '../../tools/backup/restore/data-directories.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
+import {
+  type RestoreDestination,
+  type RestoredData,
+  restore,
+} from '../../tools/backup/restore/restore.js';
 import { revisionBumpFor } from '../../tools/backup/restore/revision-bump.js';
-import { snapshotFileOf } from '../../tools/backup/restore/snapshot-file.js';
 import { hasMember } from '../../tools/files/snapshot-restore/restore-target.js';
 import {
   type Source,
@@ -42,7 +47,6 @@ import {
 } from '../../tools/sources/open/open-source.js';
 
 type Input = ParsedArguments<typeof FLAGS>;
-type RestoredData = Pick<RestoreReport, 'members' | 'alarms' | 'snapshot'>;
 /** Unpacks the chosen state, at `keptPrefix` if that is given, and runs `work` with it. */
 type WithBackup = (
   keptPrefix: string | undefined,
@@ -139,13 +143,18 @@ export default class BackupRestore extends RestoreCommand {
       async (backup, source) => {
         const { input, plan } = await node.plan(backup, await options.decryptionKeys?.());
         if (await this.#keepsMember(input.flags)) return;
-        const flags = await bumped(backup, input.flags);
+        const flags = bumped(backup, input.flags);
         let data: RestoredData = { members: [], alarms: [] };
-        if (output !== undefined) data = await this.#writeSnapshot(backup, flags, output);
-        if (target === 'directories')
-          data = await this.#restore(backup, { ...input, flags }, source.isDisposable);
+        if (target !== 'nothing') {
+          data = await restore(
+            { path: backup.path, backup, isDisposable: source.isDisposable },
+            output ?? directoriesOf(input),
+            this.restoreOptions(flags, '--for kubernetes'),
+          );
+        }
         const report = {
           ...data,
+          snapshot: output && flags['to-snapshot'],
           revision: backup.revision,
           bumpRevision: flags['bump-revision'],
           isForKubernetes: flags.for !== '',
@@ -162,25 +171,6 @@ export default class BackupRestore extends RestoreCommand {
     if (isStdoutTaken) this.terminal.error(text);
     else await this.write(text);
     if (report.node !== undefined) requireWholeNode(report.node);
-  }
-
-  async #writeSnapshot(
-    snapshot: RecoveredSnapshot,
-    flags: BackupRestoreFlags,
-    output: SnapshotOutput,
-  ): Promise<RestoredData> {
-    await this.prepareBackup(snapshot);
-    const settings = {
-      skipsHashCheck: flags['skip-hash-check'],
-      bumpRevision: flags['bump-revision'],
-    };
-    await output.write(await snapshotFileOf(snapshot.path, settings));
-    await this.tellMissingBump(snapshot.path, '--for kubernetes');
-    return {
-      members: [],
-      snapshot: flags['to-snapshot'],
-      alarms: await this.tellAlarms(snapshot.path),
-    };
   }
 
   /** The summary says what was restored, so the single steps are logged only with `--debug`. */
@@ -202,33 +192,6 @@ export default class BackupRestore extends RestoreCommand {
         : `${shellWord(directory)} already has a member, so nothing was restored.\n`,
     );
     return true;
-  }
-
-  /** Creates one data directory, or a data directory for each member. */
-  async #restore(
-    snapshot: RecoveredSnapshot,
-    { flags: given, given: names }: Input,
-    isDisposable: boolean,
-  ): Promise<RestoredData> {
-    await this.prepareBackup(snapshot);
-    const { flags, notices } = await withKnownMembers(snapshot, given, names);
-    const listed = names.has('initial-cluster') ? flags['initial-cluster'] : undefined;
-    const restored = flags['all-members']
-      ? await undoneBySignals((signal) =>
-          restoreCluster(
-            flags['data-dir'],
-            listed,
-            this.directoryOptions(snapshot.path, flags, signal),
-          ),
-        )
-      : [await this.restore(snapshot.path, flags, isDisposable)];
-    if (flags['all-members']) this.tellDisabledAuth(flags);
-    const directory = restored[0]?.directory ?? snapshot.path;
-    const alarms = await this.tellAlarms(directory);
-    for (const notice of notices) this.terminal.error(`${notice}\n`);
-    await this.tellMissingBump(directory, '--for kubernetes');
-    if (!isDisposable) await this.tellLaterChanges(snapshot.path);
-    return { members: restored, alarms };
   }
 
   /** Writes some keys or Kubernetes objects of the backup into a running cluster. */
@@ -258,15 +221,24 @@ export default class BackupRestore extends RestoreCommand {
   }
 }
 
+/** Returns the data directories to create. Peer URLs in the flags win over those in the backup. */
+function directoriesOf({ flags, given }: Input): RestoreDestination {
+  if (flags['all-members']) {
+    const initialCluster = given.has('initial-cluster') ? flags['initial-cluster'] : undefined;
+    return { kind: 'all-members', parent: flags['data-dir'], initialCluster };
+  }
+  const member = { kind: 'member', ...memberOf(flags) } as const;
+  if (given.has('initial-cluster') || given.has('initial-advertise-peer-urls'))
+    return { ...member, recordedMembers: 'ignore' };
+  return { ...member, recordedMembers: given.has('name') ? 'adopt' : 'compare' };
+}
+
 /**
  * Returns the flags, with a `--bump-revision` added if `--for kubernetes` is set without one. The
  * restored cluster then starts above any revision that Kubernetes may have seen, so that its
  * clients notice the restore and list their objects again.
  */
-async function bumped(
-  snapshot: RecoveredSnapshot,
-  flags: BackupRestoreFlags,
-): Promise<BackupRestoreFlags> {
+function bumped(snapshot: RecoveredSnapshot, flags: BackupRestoreFlags): BackupRestoreFlags {
   if (flags.for === '' || flags['bump-revision'] > 0n) return flags;
   const bump = revisionBumpFor(snapshot, nodeClock.wallMillis());
   return { ...flags, 'bump-revision': BigInt(bump), 'mark-compacted': true };

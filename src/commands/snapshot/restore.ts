@@ -2,10 +2,11 @@ import { restoreWords } from '../../cli/backup/restore-words.js';
 import { badArguments } from '../../cli/exit.js';
 import { RESTORE_FLAGS } from '../../cli/files/member-flags.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { RestoreCommand } from '../../cli/frame/bases/restore-command.js';
+import { memberOf, RestoreCommand } from '../../cli/frame/bases/restore-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { namedSource } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
+import { restore } from '../../tools/backup/restore/restore.js';
 import { withSource } from '../../tools/sources/open/open-source.js';
 
 const FLAGS = { ...RESTORE_FLAGS, ...SOURCE_FLAGS };
@@ -52,13 +53,11 @@ export default class SnapshotRestore extends RestoreCommand {
     await withSource(request, async (opened) => {
       const path = await opened.path();
       const { isDisposable, backup } = opened;
-      if (backup !== undefined) await this.prepareBackup(backup);
-      const { directory } = await this.restore(path, flags, isDisposable);
-      // A disposable file is a temporary copy, such as an unpacked backup. The restore may have
-      // moved it into the new directory, so the alarms are read from there.
-      await this.tellAlarms(isDisposable ? directory : path);
-      await this.tellMissingBump(directory, '--bump-revision=1000000000 --mark-compacted');
-      if (!isDisposable) await this.tellLaterChanges(path);
+      await restore(
+        { path, isDisposable, backup },
+        { kind: 'member', ...memberOf(flags), recordedMembers: 'ignore' },
+        this.restoreOptions(flags, '--bump-revision=1000000000 --mark-compacted'),
+      );
     });
   }
 }

@@ -1,21 +1,13 @@
 import type { LogLevel } from '../../../base/logger.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import { shellWord } from '../../../base/shell-word.js';
-import { endsWithBump, hasKubernetesData } from '../../../tools/backup/kubernetes-data.js';
-import {
-  type DirectoryOptions,
-  type RestoredMember,
-  restoreMember,
-} from '../../../tools/backup/restore/data-directories.js';
-import { fitQuota } from '../../../tools/backup/restore/fit-quota.js';
-import type { RecoveredSnapshot } from '../../../tools/backup/restore/recovered-snapshot.js';
-import { alarmWarnings, storedAlarms } from '../../../tools/files/database/stored-alarms.js';
+import type { MemberTarget } from '../../../tools/backup/restore/data-directories.js';
+import type { RestoreOptions } from '../../../tools/backup/restore/restore.js';
 import { unpackingPrefix } from '../../../tools/files/snapshot-restore/restore-target.js';
 import type { RestoreFormat } from '../../../tools/files/snapshot-restore/snapshot-restore.js';
-import { laterChanges } from '../../../tools/replay/examination/later-changes.js';
 import { badArguments } from '../../exit.js';
 import type { RESTORE_FLAGS, RestoreFlags } from '../../files/member-flags.js';
 import { progressDisplay } from '../../reading.js';
+import { noticesOn } from '../../sources/named-source.js';
 import type { ProgramName } from '../catalog/programs.js';
 import { undoneBySignals } from '../terminal/interruption.js';
 import { consoleLine, ToolLogger } from '../terminal/tool-log.js';
@@ -32,10 +24,18 @@ export function dataDirectoryOf(flags: RestoreFlags): string {
   return flags['data-dir'] || `${flags.name}.etcd`;
 }
 
-/**
- * Base of `snapshot restore` and `backup restore`. Both create a member's data directory from a
- * snapshot, take the same flags for it, and give the same warnings about the restored data.
- */
+/** Returns the member that the flags describe. */
+export function memberOf(flags: RestoreFlags): MemberTarget {
+  return {
+    name: flags.name,
+    directory: dataDirectoryOf(flags),
+    walDirectory: flags['wal-dir'] || undefined,
+    peerUrls: flags['initial-advertise-peer-urls'],
+    initialCluster: flags['initial-cluster'],
+  };
+}
+
+/** Base of `snapshot restore` and `backup restore`, which take the same flags for a new member. */
 export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS> {
   // The build stores each command's static properties in oclif.manifest.json. To find the inherited
   // ones, oclif walks up the base classes, but stops at the first class that declares none. This
@@ -56,7 +56,7 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
   /**
    * Returns the start of the path of a temporary directory into which a compressed or encrypted
    * snapshot should be unpacked. It is on the file system of the new data directory, so that
-   * {@link restore} can move the snapshot there instead of copying it. Returns undefined if the
+   * the restore can move the snapshot there instead of copying it. Returns undefined if the
    * snapshot cannot be moved, because it has to be converted to etcdkit's format.
    */
   protected async keptPrefix(flags: RestoreFlags): Promise<string | undefined> {
@@ -65,46 +65,14 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
   }
 
   /**
-   * Creates the data directory of the member that the flags name.
-   * @param path the snapshot
-   * @param isDisposable whether the snapshot is a temporary file, which may be moved into the new
-   *   directory instead of being copied
+   * Translates the flags into the options of the restore.
+   * @param bumpAdvice the flags with which this command bumps the revision
    */
-  protected async restore(
-    path: string,
-    flags: RestoreFlags,
-    isDisposable: boolean,
-  ): Promise<RestoredMember> {
-    const member = { name: flags.name, directory: dataDirectoryOf(flags) };
-    const target = {
-      ...member,
-      walDirectory: flags['wal-dir'] || undefined,
-      peerUrls: flags['initial-advertise-peer-urls'],
-      initialCluster: flags['initial-cluster'],
-    };
-    await undoneBySignals((signal) =>
-      restoreMember(target, { ...this.directoryOptions(path, flags, signal), isDisposable }),
-    );
-    this.tellDisabledAuth(flags);
-    return member;
-  }
-
-  protected tellDisabledAuth(flags: RestoreFlags): void {
-    if (!flags['disable-auth']) return;
-    this.terminal.error(
-      'Warning: authentication is off in the restored data, so every client that can connect may read and write all keys. Once it is served, run "etcdkit user passwd root" and "etcdkit auth enable".\n',
-    );
-  }
-
-  /** Translates the flags into the options of the restore. */
-  protected directoryOptions(
-    path: string,
-    flags: RestoreFlags,
-    signal: AbortSignal,
-  ): DirectoryOptions {
+  protected restoreOptions(flags: RestoreFlags, bumpAdvice: string): RestoreOptions {
     return {
-      path,
-      signal,
+      bumpAdvice,
+      abortable: undoneBySignals,
+      onNotice: noticesOn(this.terminal),
       logger: this.#logger(),
       token: flags['initial-cluster-token'],
       format: this.checkFlags(flags),
@@ -117,53 +85,6 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
       ),
       onProgress: progressDisplay(this.terminal, this.format),
     };
-  }
-
-  /**
-   * Prepares a snapshot that was built from a backup and the changes stored after it. Those changes
-   * can make the database too large for the cluster's quota, in which case earlier revisions are
-   * dropped. The stored changes cover only keys, not users and roles, so a warning is printed if
-   * the users and roles may have been different at the restored revision.
-   */
-  protected async prepareBackup(backup: RecoveredSnapshot): Promise<void> {
-    const notice = await fitQuota(nodeFs, backup);
-    if (notice !== undefined) this.terminal.error(`${notice}\n`);
-    if (!backup.hasOtherUsers) return;
-    this.terminal.error(
-      `Warning: users, roles and passwords are restored as of ${backup.manifest?.startedAt}. They may have been different at revision ${backup.revision}, so check them.\n`,
-    );
-  }
-
-  /**
-   * Warns if restored data is that of Kubernetes, and its revision was not bumped.
-   * @param path the restored snapshot or data directory
-   * @param flags what the user should add
-   */
-  protected async tellMissingBump(path: string, flags: string): Promise<void> {
-    if ((await endsWithBump(nodeFs, path)) || !(await hasKubernetesData(nodeFs, path))) return;
-    this.terminal.error(
-      `Warning: this is the data of Kubernetes, and its revision was not bumped, so controllers and kubelets may keep stale caches. For a live cluster, restore with ${flags}.\n`,
-    );
-  }
-
-  /** Warns about the alarms in a restored snapshot or data directory, and returns them. */
-  protected async tellAlarms(path: string): Promise<readonly string[]> {
-    const alarms = await storedAlarms(nodeFs, path);
-    this.terminal.error(alarmWarnings(alarms));
-    return alarms;
-  }
-
-  /**
-   * Warns if the user has restored a database from a member's data directory, and the write-ahead
-   * log there has changes that the database does not contain yet.
-   */
-  protected async tellLaterChanges(path: string): Promise<void> {
-    const later = await laterChanges(nodeFs, path);
-    if (later === undefined) return;
-    const { dataDirectory, appliedIndex, lastIndex } = later;
-    this.terminal.error(
-      `Warning: the restored database lacks later changes: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. To get those too, run "etcdkit salvage ${shellWord(dataDirectory)} --to NEW_DATA_DIR" instead.\n`,
-    );
   }
 
   /** The lowest level of the log lines that are shown. etcd's tools log each step of a restore. */

@@ -3,6 +3,7 @@ import { shellWord } from '../../../base/shell-word.js';
 import type { Member } from '../../../member/membership/member.js';
 import { storedMembers } from '../stored-members.js';
 import type { MemberTarget } from './data-directories.js';
+import type { RecoveredSnapshot } from './recovered-snapshot.js';
 
 /** Who a restored member is, and who the others are. */
 type MemberSettings = Pick<MemberTarget, 'name' | 'peerUrls' | 'initialCluster'>;
@@ -71,4 +72,8 @@ export class KnownMembers {
     const had = `the member ${shellWord(only.name)} with ${only.peerUrls.map(shellWord).join()}`;
     return `${restored}, but the backup has ${had}; to keep that, restore with --name=${shellWord(only.name)}`;
   }
+}
+
+export function outdatedMembersText({ manifest, revision }: RecoveredSnapshot): string {
+  return `the members are restored as of ${manifest?.startedAt}. They may have been different at revision ${revision}; to choose others, restore with --initial-cluster.`;
 }

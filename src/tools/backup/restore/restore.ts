@@ -1,0 +1,194 @@
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { shellWord } from '../../../base/shell-word.js';
+import { type AlarmName, alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
+import { laterChanges } from '../../replay/examination/later-changes.js';
+import { endsWithBump, hasKubernetesData } from '../kubernetes-data.js';
+import {
+  type DirectoryOptions,
+  type MemberTarget,
+  type RestoredMember,
+  restoreCluster,
+  restoreMember,
+} from './data-directories.js';
+import { fitQuota } from './fit-quota.js';
+import { KnownMembers, outdatedMembersText } from './known-members.js';
+import type { RecoveredSnapshot } from './recovered-snapshot.js';
+import { snapshotFileOf } from './snapshot-file.js';
+
+/** The snapshot or database to restore. */
+export interface RestoreInput extends Pick<DirectoryOptions, 'path' | 'isDisposable'> {
+  /** Set if the file was unpacked from a backup. */
+  readonly backup: RecoveredSnapshot | undefined;
+}
+
+interface OneMember extends MemberTarget {
+  readonly kind: 'member';
+  /**
+   * What to do with the members that the snapshot records. `compare` warns if the restored cluster
+   * has other ones. `adopt` does too, unless one of them has this name: then the recorded peer URLs
+   * and cluster replace the given ones.
+   */
+  readonly recordedMembers: 'ignore' | 'compare' | 'adopt';
+}
+
+interface AllMembers {
+  readonly kind: 'all-members';
+  /** Gets a data directory for each member. */
+  readonly parent: string;
+  /** Default: the members that the snapshot records. */
+  readonly initialCluster: string | undefined;
+}
+
+/** The input must be a temporary file, because it is changed in place. */
+export interface SnapshotDestination {
+  readonly kind: 'snapshot';
+  write(chunks: AsyncIterable<Uint8Array>): Promise<void>;
+}
+
+export type RestoreDestination = OneMember | AllMembers | SnapshotDestination;
+
+export interface RestoreOptions extends Omit<DirectoryOptions, 'path' | 'isDisposable' | 'signal'> {
+  /**
+   * Runs the step that creates data directories, and gives it an abort signal. Only that step has
+   * to undo its work, so during the others the caller may end the process at once.
+   */
+  readonly abortable: <T>(step: (signal: AbortSignal) => Promise<T>) => Promise<T>;
+  /** How the user asks for a revision bump, for the warning that one is missing. */
+  readonly bumpAdvice: string;
+  readonly onNotice: (text: string) => void;
+}
+
+export interface RestoredData {
+  readonly members: readonly RestoredMember[];
+  /** The alarms that the restored cluster starts with. */
+  readonly alarms: readonly AlarmName[];
+}
+
+/** The new directories, and what the user should know about their members. */
+interface CreatedMembers {
+  readonly members: readonly RestoredMember[];
+  readonly notices: readonly string[];
+}
+
+/**
+ * Restores a snapshot to data directories or to a new snapshot file, and warns of anything in the
+ * restored data that needs attention before a cluster starts on it.
+ * @throws ToolError, ErrnoException
+ */
+export async function restore(
+  input: RestoreInput,
+  destination: RestoreDestination,
+  options: RestoreOptions,
+): Promise<RestoredData> {
+  const { path, backup, isDisposable } = input;
+  if (backup !== undefined) await prepareBackup(backup, options);
+
+  if (destination.kind === 'snapshot') {
+    await destination.write(await snapshotFileOf(path, options));
+    await warnOfMissingBump(path, options);
+    return { members: [], alarms: await warnOfAlarms(path, options) };
+  }
+
+  const { members, notices } =
+    destination.kind === 'member'
+      ? await createMember(input, destination, options)
+      : await createAllMembers(input, destination, options);
+  if (options.disablesAuth) {
+    options.onNotice(
+      'Warning: authentication is off in the restored data, so every client that can connect may read and write all keys. Once it is served, run "etcdkit user passwd root" and "etcdkit auth enable".',
+    );
+  }
+  // A disposable snapshot may have been moved, so the checks read the new directory.
+  const restored = members[0]?.directory ?? path;
+  const alarms = await warnOfAlarms(restored, options);
+  for (const notice of notices) options.onNotice(notice);
+  await warnOfMissingBump(restored, options);
+  if (!isDisposable) await warnOfLaterChanges(path, options);
+  return { members, alarms };
+}
+
+/**
+ * The changes that were added to a full backup can make it too large for the cluster's quota, in
+ * which case earlier revisions are dropped. They cover only keys, so users and roles may be stale.
+ */
+async function prepareBackup(
+  backup: RecoveredSnapshot,
+  { onNotice }: RestoreOptions,
+): Promise<void> {
+  const notice = await fitQuota(nodeFs, backup);
+  if (notice !== undefined) onNotice(notice);
+  if (!backup.hasOtherUsers) return;
+  onNotice(
+    `Warning: users, roles and passwords are restored as of ${backup.manifest?.startedAt}. They may have been different at revision ${backup.revision}, so check them.`,
+  );
+}
+
+async function createMember(
+  input: RestoreInput,
+  given: OneMember,
+  options: RestoreOptions,
+): Promise<CreatedMembers> {
+  const { path, isDisposable } = input;
+  const { member, notices } = await withRecordedMembers(input, given);
+  await options.abortable((signal) =>
+    restoreMember(member, { ...options, path, isDisposable, signal }),
+  );
+  return { members: [{ name: member.name, directory: member.directory }], notices };
+}
+
+async function createAllMembers(
+  { path, backup }: RestoreInput,
+  { parent, initialCluster }: AllMembers,
+  options: RestoreOptions,
+): Promise<CreatedMembers> {
+  const members = await options.abortable((signal) =>
+    restoreCluster(parent, initialCluster, { ...options, path, signal }),
+  );
+  return { members, notices: initialCluster === undefined ? outdatedMembers(backup) : [] };
+}
+
+/** Applies {@link OneMember.recordedMembers}. */
+async function withRecordedMembers(
+  { path, backup }: RestoreInput,
+  member: OneMember,
+): Promise<{ readonly member: MemberTarget; readonly notices: readonly string[] }> {
+  if (member.recordedMembers === 'ignore') return { member, notices: [] };
+  const known = await KnownMembers.of(path);
+  const recorded = member.recordedMembers === 'adopt' ? known.settingsOf(member.name) : undefined;
+  if (recorded === undefined) {
+    const warning = known.replacementWarning(member);
+    return { member, notices: warning === undefined ? [] : [`Warning: ${warning}`] };
+  }
+  const notices = outdatedMembers(backup).concat(known.othersNotice(member.name) ?? []);
+  return { member: { ...member, ...recorded }, notices };
+}
+
+function outdatedMembers(backup: RecoveredSnapshot | undefined): string[] {
+  return backup?.hasOtherMembers ? [`Warning: ${outdatedMembersText(backup)}`] : [];
+}
+
+async function warnOfAlarms(
+  path: string,
+  { onNotice }: RestoreOptions,
+): Promise<readonly AlarmName[]> {
+  const alarms = await storedAlarms(nodeFs, path);
+  if (alarms.length > 0) onNotice(alarmWarnings(alarms).trimEnd());
+  return alarms;
+}
+
+async function warnOfMissingBump(path: string, options: RestoreOptions): Promise<void> {
+  if ((await endsWithBump(nodeFs, path)) || !(await hasKubernetesData(nodeFs, path))) return;
+  options.onNotice(
+    `Warning: this is the data of Kubernetes, and its revision was not bumped, so controllers and kubelets may keep stale caches. For a live cluster, restore with ${options.bumpAdvice}.`,
+  );
+}
+
+/** A database that is taken from a member's data directory may lag behind the WAL there. */
+async function warnOfLaterChanges(path: string, { onNotice }: RestoreOptions): Promise<void> {
+  const later = await laterChanges(nodeFs, path);
+  if (later === undefined) return;
+  const { dataDirectory, appliedIndex, lastIndex } = later;
+  onNotice(
+    `Warning: the restored database lacks later changes: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. To get those too, run "etcdkit salvage ${shellWord(dataDirectory)} --to NEW_DATA_DIR" instead.`,
+  );
+}
