@@ -4,6 +4,7 @@ import { parseFlagValue } from '../base/flags/flag-values.js';
 import {
   DECODE_FLAGS,
   decodeOptions,
+  extendDecoding,
   hidesBookkeeping,
   MANAGED_FIELDS_FLAG,
   requireDecrypted,
@@ -136,10 +137,9 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
       onNotice: noticesOn(terminal),
     });
     const second = (await shareSource(left, right)) ? [] : [newer.request];
-    const shown = {
-      ...decoding,
+    const shown = extendDecoding(decoding, {
       hidesBookkeeping: hidesBookkeeping(this.parsedArguments, terminal.outIsTerminal),
-    };
+    });
     const printer = diffPrinter({ terminal, format, decoding: shown, isSummary: flags.summary });
     const counts = await this.answer([older.request, ...second], question, printer);
     requireDecrypted(decoding);

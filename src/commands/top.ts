@@ -103,7 +103,9 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       const startsWithKeys = key !== '' || input.given.has('prefix');
       await this.withSession(async (session) => {
         if (lone !== undefined) await requireKeys(session, lone);
-        await showCluster(display, await session.at(name ?? ''), startsWithKeys);
+        const shown = await session.at(name ?? '');
+        await decodeOptions(input.flags, () => shown.decryptionKeys());
+        await showCluster(display, shown, startsWithKeys);
       });
     }
   }

@@ -81,6 +81,23 @@ export async function decodeOptions(
 }
 
 /**
+ * Adds settings to the result of {@link decodeOptions}. Unlike a plain copy, this one also gets the
+ * keys that are filled in later, when the session or a source is opened.
+ */
+export function extendDecoding<Settings extends object>(
+  decoding: DecodeOptions,
+  settings: Settings,
+): DecodeOptions & Settings {
+  return {
+    ...decoding,
+    ...settings,
+    get decryption() {
+      return decoding.decryption;
+    },
+  };
+}
+
+/**
  * Is called at the end of a command that has shown values, so that it does not succeed with a wrong
  * configuration.
  * @throws CommandFailure if the given configuration did not decrypt one of the values

@@ -8,7 +8,7 @@ import { restoreText } from '../../tools/read/restore-text.js';
 import type { OriginalChange } from '../../tools/sources/change-origins.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
 import type { Restore } from '../../tools/sources/lineage.js';
-import { hidesBookkeeping } from '../decoding/decode-flags.js';
+import { extendDecoding, hidesBookkeeping } from '../decoding/decode-flags.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { changeRecord, changeText } from '../output/change-text.js';
 import { type RecordFormat, recordText } from '../output/key-records.js';
@@ -100,10 +100,9 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
 
   get #shownDecoding(): ShownOptions {
     const { decoding, format, input, terminal } = this.#options;
-    return {
-      ...decoding,
+    return extendDecoding(decoding, {
       hidesBookkeeping: !format && hidesBookkeeping(input, terminal.outIsTerminal),
-    };
+    });
   }
 
   /** Whether the history was read up to the last revision of the source. */

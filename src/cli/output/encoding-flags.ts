@@ -5,7 +5,7 @@
 
 import { valueFlag } from '../../base/flags/declaration.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
-import { DECODE_FLAGS } from '../decoding/decode-flags.js';
+import { DECODE_FLAGS, extendDecoding } from '../decoding/decode-flags.js';
 import { badArguments } from '../exit.js';
 import type { OutputFormat } from './output-format.js';
 
@@ -79,12 +79,11 @@ export function byteOptions(
   }
   const fallback = values.hex === true ? 'hex' : 'auto';
   const encoding = (name: string) => (given.has(name) ? encodingOf(name, values[name]) : fallback);
-  return {
+  return extendDecoding(decoding, {
     keyEncoding: encoding('key-encoding'),
     valueEncoding: encoding('value-encoding'),
-    ...decoding,
     isChosen: names.length > 0 || decrypts,
-  };
+  });
 }
 
 function encodingOf(name: string, value: unknown): ByteEncoding {

@@ -54,6 +54,8 @@ export interface Reader {
   readonly terminal: Terminal;
   readonly format: OutputFormat;
   readonly flags: Readonly<Record<string, unknown>>;
+  /** Whether the command writes what it reads to a cluster. */
+  readonly writes?: boolean;
 }
 
 interface ReadSettings {
@@ -155,7 +157,11 @@ export async function connectedRequest(
   const { session, terminal, format, flags } = reader;
   const { location } = request;
   const isContext = typeof location === 'string' && contextNameIn(location) !== undefined;
-  const { context = {} } = isContext ? await session.at(location) : session;
+  const sourceSession = isContext ? await session.at(location) : session;
+  const { context = {} } = sourceSession;
+  // A command has one set of at-rest keys. A write needs those of its target, to check that the API
+  // server there can decrypt the values, so the keys of the source must not take their place.
+  const atRestKeys = isContext && !reader.writes ? () => sourceSession.decryptionKeys() : undefined;
   const setting = (name: string): string => String(context[name] ?? '');
   const paths = (value: unknown): string[] => [value ?? []].flat().map(String);
   const named = paths(flags.identity).length > 0 || flags['passphrase-file'] ? flags : context;
@@ -180,7 +186,7 @@ export async function connectedRequest(
     decryptionKeys: (named === flags && request.decryptionKeys) || readKeys,
     location: location ?? { name: session.endpoints.join(), client: await session.client() },
     past: location === undefined || isContext ? past : undefined,
-    decoding: await decodeOptions(flags),
+    decoding: await decodeOptions(flags, atRestKeys),
     connect: (endpoint) => session.client([endpoint]),
     callOptions: () => session.deadline(),
   };

@@ -76,8 +76,7 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
     work: (sources: SourcesOf<Requests>, session: Session) => Promise<void>,
     onProgress?: Progress,
   ): Promise<void> {
-    const { changesCluster } = this.constructor as typeof SourceCommand;
-    const purpose = changesCluster ? 'write' : 'state';
+    const purpose = this.#writes ? 'write' : 'state';
     return this.withSession((session) =>
       withOpenKeys(this.readerOf(session), requests, { scope, purpose, onProgress }, (keys) =>
         work(keys, session),
@@ -88,7 +87,11 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
   /** Collects what the functions of `cli/sources` need to know about this command. */
   protected readerOf(session: Session): Reader {
     const { terminal, format, parsedArguments } = this;
-    return { session, terminal, format, flags: parsedArguments.flags };
+    return { session, terminal, format, flags: parsedArguments.flags, writes: this.#writes };
+  }
+
+  get #writes(): boolean {
+    return Boolean((this.constructor as typeof SourceCommand).changesCluster);
   }
 
   /**
