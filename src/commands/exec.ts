@@ -42,7 +42,7 @@ const FLAGS = {
   unset: valueFlag(
     'strings',
     '',
-    'variables that the program does not get; "etcdctl --endpoints" needs --unset ETCDCTL_ENDPOINTS',
+    'environment variables to unset for the program; "etcdctl --endpoints" needs --unset ETCDCTL_ENDPOINTS',
   ),
   tls: boolFlag(
     'serve TLS and require client certificates; the program gets ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY',

@@ -99,7 +99,7 @@ function checkFlags({ flags, given, positionals }: Input): void {
 
 /** Returns the failure for a lock that another client did not release in time. */
 function busyFailure(name: string, flags: Input['flags']): CommandFailure {
-  const held = `the lock ${shownText(name)} is held by another`;
+  const held = `the lock ${shownText(name)} is held by another client`;
   if (flags.try) return new CommandFailure(ExitCode.LockBusy, held);
   const waited = formatGoMillis(flags.timeout);
   return new CommandFailure(ExitCode.TimedOut, `timed out after ${waited}: ${held}`);

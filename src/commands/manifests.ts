@@ -84,7 +84,7 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
       requireDecided(selection);
       if (summary.written.size === 0) {
         throw new CommandFailure(ExitCode.Error, 'all selected objects were left out', {
-          hint: 'an object that --kind and --name select is written; a Secret needs --show-secrets',
+          hint: 'to write one anyway, select it with --kind and --name; a Secret needs --show-secrets',
         });
       }
     });

@@ -13,7 +13,7 @@ const FLAGS = {
   'target-version': valueFlag(
     'string',
     '',
-    'version of etcd that is to open the directory, as X.Y; 3.5 or later',
+    'version of etcd that will open the directory, as X.Y; 3.5 or later',
   ),
   force: boolFlag(
     'if the conversion fails, record the version anyway; etcd may then misread the data',

@@ -116,7 +116,7 @@ function formatOf(given: string, to: string): SalvageFormat {
   if (given === '') return to.endsWith('.db') ? 'snapshot' : 'etcd';
   const format = FORMATS.find((each) => each === given);
   if (format !== undefined) return format;
-  throw badArguments(`unknown --format "${given}": it is etcd, etcdkit or snapshot`);
+  throw badArguments(`unknown --format "${given}": use etcd, etcdkit or snapshot`);
 }
 
 async function salvage(options: SalvageOptions): Promise<SalvageReport> {

@@ -40,9 +40,12 @@ export async function openDestination(
   if (paths.length === 0 && !isControlPlane) return { store, keys, inclusion: undefined };
   if (keys === undefined) {
     const flag = isControlPlane ? '--include-control-plane' : '--include';
-    throw badArguments(`${flag} needs encryption: whoever reads a node's keys owns its cluster`, {
-      hint: 'add --recipient, --recipients-file or --passphrase-file',
-    });
+    throw badArguments(
+      `${flag} needs encryption: anyone who can read a node's private keys can take over its cluster`,
+      {
+        hint: 'add --recipient, --recipients-file or --passphrase-file',
+      },
+    );
   }
   const staticPods = isControlPlane
     ? (staticPodsOf(flags) ?? staticPodsOf(context) ?? KUBEADM_MANIFESTS)

@@ -6,7 +6,7 @@ export const INCLUDE_FLAGS = {
   include: valueFlag(
     LOCATIONS,
     '',
-    'also store this file or directory, up to 32 MiB in all; needs encryption; can be repeated',
+    'also store this file or directory, up to 32 MiB in total; needs encryption; can be repeated',
     { mayBeEmpty: false },
   ),
   'include-control-plane': boolFlag(

@@ -27,7 +27,7 @@ export const KEEP_FLAGS = {
   keep: valueFlag(
     'strings',
     '',
-    'which single backups to keep, as INTERVAL:COUNT,... with the units min, h, d, w, M and y, for example 1h:24,1d:14,1M:24; can be repeated (without any --keep flag: all)',
+    'which individual backups to keep, as INTERVAL:COUNT,... with the units min, h, d, w, M and y, for example 1h:24,1d:14,1M:24; can be repeated (without any --keep flag: all)',
   ),
   'keep-last': countFlag('keep this many of the latest backups'),
   'keep-hourly': countFlag('keep this many hourly backups (the last of each hour)'),

@@ -5,6 +5,6 @@ export const METRICS_FLAG = {
   'metrics-file': valueFlag(
     'string',
     '',
-    'file for metrics about the outcome, which node_exporter reads: /var/lib/node_exporter/etcd.prom',
+    'write metrics about the outcome to this file for node_exporter, such as /var/lib/node_exporter/etcd.prom',
   ),
 };

@@ -80,7 +80,7 @@ export class NodeRestore {
       !typed.given.has('data-dir')
     )
       throw badArguments(
-        '--with-files needs a place for the data: --kubeadm, --static-pod, --data-dir or --to-snapshot',
+        '--with-files needs a destination for the data: --kubeadm, --static-pod, --data-dir or --to-snapshot',
       );
     if (staticPods === undefined || !isOneMember)
       return new NodeRestore({ ...options, staticPods: undefined }, undefined);
@@ -134,7 +134,7 @@ export class NodeRestore {
     const { typed, staticPods, warn } = this.#options;
     const message = `neither this machine nor the backup has a manifest of kubeadm's etcd in ${staticPods}`;
     if (typed.given.has('name') && typed.given.has('data-dir')) {
-      warn(`${message}, so the member is that of --name and --data-dir`);
+      warn(`${message}, so --name and --data-dir are used instead`);
       return;
     }
     const hint = included

@@ -101,7 +101,7 @@ export const BACKUP_RESTORE_FLAGS = {
   to: valueFlag(
     'string',
     '',
-    'a new data directory, - for a snapshot on standard output, or the endpoint or context:NAME of a running cluster that gets keys back',
+    'a new data directory, - for a snapshot on standard output, or the endpoint or context:NAME of a running cluster to restore keys into',
     { ifRepeated: 'refuse' },
   ),
   ...TAG_FLAG,
@@ -202,7 +202,7 @@ export function checkRestoreFlags(input: Input): void {
     });
   }
   if (flags.for !== '' && flags.for !== 'kubernetes') {
-    throw badArguments(`unknown --for "${flags.for}": only kubernetes is known`);
+    throw badArguments(`unknown --for "${flags.for}": the only valid value is kubernetes`);
   }
   const [single] = ['name', 'wal-dir', 'initial-advertise-peer-urls', 'if-missing'].filter((name) =>
     given.has(name),

@@ -34,7 +34,7 @@ export async function snapshotOutput(path: string, terminal: Terminal): Promise<
   if (isNew && (isFile(path) || isDirectory(path)))
     throw new CommandFailure(
       ExitCode.Error,
-      `${shellWord(path)} exists, and a restore overwrites nothing`,
+      `${shellWord(path)} exists, and a restore never overwrites a file`,
     );
   return {
     kind: 'snapshot',

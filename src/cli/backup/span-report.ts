@@ -65,7 +65,7 @@ function untimedText(untimed: readonly Period[]): string {
   if (untimed.length === 0) return '';
   const earlier = untimed.slice(0, -SHOWN_UNTIMED);
   return [
-    'Nobody recorded the times of these periods, so choose their states with --rev:\n',
+    'No times were recorded for these periods, so choose their states with --rev:\n',
     earlier.length === 0
       ? ''
       : `  ${earlier.length} earlier, ${lengthText(totalMillis(earlier))} in all\n`,

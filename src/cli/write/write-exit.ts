@@ -80,7 +80,7 @@ const EXITS = {
     ifAny(
       ['no-lease'],
       ExitCode.Incomplete,
-      (count) => `not copied for lack of the lease: ${keyCount(count)}`,
+      (count) => `not copied because the lease is missing: ${keyCount(count)}`,
       '--with-leases grants the leases, and --without-leases writes the keys without them',
     ),
   ],

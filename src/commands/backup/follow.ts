@@ -34,7 +34,7 @@ const FLAGS = {
   interval: valueFlag(
     'duration',
     '10s',
-    'how long to collect changes before they are stored; this much can be lost with the cluster',
+    'how long to collect changes before they are stored; if the cluster is lost, so are the changes not yet stored',
   ),
   'give-up-after': valueFlag(
     'duration',

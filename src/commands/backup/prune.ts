@@ -179,6 +179,6 @@ function summaryText(summary: PruneSummary, isDryRun: boolean): string {
       ? ''
       : `; replaced files of changes: ${replacedFiles} ${went}`,
     lockedFiles === 0 ? '' : `, ${lockedFiles} locked`,
-    uncheckedFiles === 0 ? '' : `, ${uncheckedFiles} kept (the merged file is not proven sound)`,
+    uncheckedFiles === 0 ? '' : `, ${uncheckedFiles} kept (the merged file could not be verified)`,
   ].join('');
 }

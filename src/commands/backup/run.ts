@@ -59,7 +59,7 @@ const FLAGS = {
     { ifRepeated: 'refuse', mayBeEmpty: false },
   ),
   'taken-at': timeFlag(
-    "when the snapshot of --from was taken, if not at Kubernetes' last heartbeat in it or at the time of the file",
+    "when the snapshot of --from was taken (default: the last Kubernetes heartbeat in it, or the file's timestamp)",
   ),
   ...INCLUDE_FLAGS,
   ...COMPRESSION_FLAG,
@@ -245,7 +245,9 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
         this.terminal.error(`the backup failed: ${reason}; the next attempt is ${next}\n${hint}`);
       },
       onOverdue: (running) => {
-        this.terminal.error(`the backup has not ended after ${running}, and the next one is due\n`);
+        this.terminal.error(
+          `the backup is still running after ${running}, and the next one is due\n`,
+        );
         void this.#recordFailure(plan.metricsFile);
       },
     });

@@ -35,14 +35,14 @@ const FLAGS = {
     '/usr/local/bin/etcd',
     'path of the etcd or etcdkit that the systemd units start',
   ),
-  'service-user': valueFlag('string', 'etcd', 'user as whom the systemd units run'),
+  'service-user': valueFlag('string', 'etcd', 'user that the systemd units run as'),
   'extra-names': valueFlag(
     'strings',
     '',
-    'further host names and addresses under which clients reach the members',
+    'additional host names and addresses at which clients reach the members',
   ),
   ...ISSUING_FLAGS,
-  'authority-days': valueFlag('int', '3650', 'days for which new authorities are valid'),
+  'authority-days': valueFlag('int', '3650', 'validity of new certificate authorities, in days'),
 };
 
 /** `cluster init`, which only etcdkit has: writes all that the members of a new cluster need. */
@@ -71,7 +71,8 @@ The ports are 2379 and 2380 unless given. Without --authority-cert, new CAs are 
     const directory = flags.to;
     if (directory === '') throw badArguments('cluster init needs a directory for the files: --to');
     if (!isPrintable(resolve(directory))) throw badArguments('--to has unprintable characters');
-    if (given.has('user')) throw badArguments('the user of the systemd units is --service-user');
+    if (given.has('user'))
+      throw badArguments('set the user of the systemd units with --service-user');
     const issuing = issuingOptions(input);
     if (issuing.authority !== undefined && given.has('authority-days')) {
       throw badArguments('--authority-days is for a new authority, not for --authority-cert');

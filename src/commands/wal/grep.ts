@@ -67,7 +67,7 @@ const FLAGS = {
     `${SEARCH_FLAGS.kind.description}; or Kubernetes objects of some kinds, spelled as for kubectl`,
   ),
   outcome: valueFlag('strings', '', `entries with some outcomes: ${OUTCOME_KINDS.join(', ')}`),
-  'only-matching': boolFlag('of a transaction, print only the operations that match'),
+  'only-matching': boolFlag('print only the matching operations of a transaction'),
   ...DECODE_FLAGS,
   ...REVISION_FLAGS,
   since: sinceFlag('entries whose requests were sent after this time'),
@@ -263,7 +263,7 @@ async function selectedObjects(
   const { selector, unknownKinds } = await selectorOfLog(log, selection, decoding);
   if (unknownKinds.length === 0) return selector;
   throw unknownKind(unknownKinds.join(), {
-    hint: 'it is no kind of Kubernetes objects in this WAL either',
+    hint: 'this WAL has no Kubernetes objects of that kind either',
   });
 }
 

@@ -91,7 +91,7 @@ describe.skipIf(IS_WINDOWS)('a restore with static pods', () => {
     expect(contentsOf(node.root)).toEqual(before);
 
     rmSync(node.root, { recursive: true });
-    expectRefusal(await restore('--with-files'), 'needs a place for the data');
+    expectRefusal(await restore('--with-files'), 'needs a destination for the data');
     expectRefusal(await restore(`--with-files --to=${root}/other`), 'would start etcd');
     expectRefusal(await restore(`${node.flag} --with-files`), '--files-to / in place of');
     await restore(`${node.flag} --files-to=/`);

@@ -167,7 +167,7 @@ it('backup restore writes the same snapshot to a new file and to standard output
   const line = `backup restore ${store} --to-snapshot=${root}/new.db`;
   expectRefusal(await run(`${line} --disable-auth`), 'has no effect');
   await succeed(line);
-  expectRefusal(await run(`${line} --rev=2`), 'overwrites nothing');
+  expectRefusal(await run(`${line} --rev=2`), 'never overwrites a file');
   const { stdout } = await runLine('etcdkit', ['backup', 'restore', store, '--to', '-']);
   for (const bytes of [stdout, readFileSync(`${root}/new.db`)])
     expect(bytes.equals(readFileSync(path))).toBe(true);

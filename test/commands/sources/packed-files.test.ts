@@ -115,7 +115,7 @@ describe('a packed file', () => {
     ['a zip of two', () => zipOf({ a: snapshot, '../b': snapshot }), /2 snapshots: "a", "\.\./, 3],
     ['an empty zip', () => zipOf({}), /has no snapshot/, 3],
     ['xz', () => Buffer.from('\xfd7zXZ\0', 'latin1'), /compressed with xz\nunpack it/, 3],
-    ['other data', () => gzipSync(Buffer.alloc(1 << 20)), /no snapshot of etcd/, 1],
+    ['other data', () => gzipSync(Buffer.alloc(1 << 20)), /does not contain an etcd snapshot/, 1],
     ['five layers', () => [1, 2, 3, 4, 5].reduce((file) => gzipSync(file), snapshot), /4 times/, 3],
   ])('is refused: %s', async (_name, content, message, exitCode) => {
     const path = await fileWith(content());

@@ -60,7 +60,7 @@ export async function runUnderLock(
   if (failure !== undefined) throw new CommandFailure(failure.exitCode, failure.message);
   if (wasHeldThroughout) return;
   throw new CommandFailure(ExitCode.LockLost, 'the lock was lost while the command ran', {
-    hint: 'another may have held it meanwhile; --stop-on-loss stops a command that loses its lock',
+    hint: 'another client may have held it in the meantime; --stop-on-loss stops a command that loses its lock',
   });
 }
 

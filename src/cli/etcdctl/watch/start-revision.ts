@@ -41,7 +41,7 @@ export async function firstRevisionAfter(
     ExitCode.Interrupted,
     `the changes up to revision ${compacted} are compacted`,
     {
-      hint: `--rev ${compacted + 1} begins with the oldest that is left, and "etcdkit history" also reads backups and WALs`,
+      hint: `--rev ${compacted + 1} starts at the oldest remaining change, and "etcdkit history" also reads backups and WALs`,
     },
   );
 }

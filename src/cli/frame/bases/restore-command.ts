@@ -102,5 +102,5 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
 
 function formatOf(text: string): RestoreFormat {
   if (text === 'etcdkit' || text === 'etcd') return text;
-  throw badArguments(`unknown --format "${text}": it is etcdkit or etcd`);
+  throw badArguments(`unknown --format "${text}": use etcdkit or etcd`);
 }

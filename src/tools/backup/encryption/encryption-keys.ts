@@ -163,7 +163,7 @@ async function readIdentities(
     // The text may be a secret, so the message does not contain it.
     if (!NATIVE_IDENTITY.test(identity)) {
       throw new BackupKeyError(
-        `${path} is no identity file of age: one of its keys does not begin with AGE-SECRET-KEY-`,
+        `${path} is not an age identity file: one of its keys does not begin with AGE-SECRET-KEY-`,
       );
     }
     try {
@@ -195,7 +195,7 @@ async function checkRecipients(recipients: readonly string[]): Promise<void> {
       // Show the text only if it looks like a recipient: it could be a secret identity passed by
       // mistake.
       const shown = recipient.startsWith('age1') ? `invalid recipient ${recipient}: ` : '';
-      const message = `${shown}a recipient of age starts with age1 and must be copied completely`;
+      const message = `${shown}an age recipient starts with age1 and must be copied completely`;
       throw new BackupKeyError(message, { cause: error });
     }
   }
@@ -245,5 +245,5 @@ async function readBytes(fs: Fs, path: string): Promise<Buffer> {
     if (!isSystemError(error)) throw error;
     throw new StoreError(fileErrorText('open', path, error), error);
   }
-  throw new BackupKeyError(`${path} is too large for a file with keys`);
+  throw new BackupKeyError(`${path} is too large for a key file`);
 }

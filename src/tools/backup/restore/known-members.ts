@@ -60,7 +60,7 @@ export class KnownMembers {
   }: Omit<MemberSettings, 'initialCluster'>): string | undefined {
     const [only, second] = this.#members;
     if (only === undefined) return undefined;
-    const restored = `the restored cluster has the one member ${name} with the peer URL ${peerUrls}`;
+    const restored = `the restored cluster has a single member, ${name}, with the peer URL ${peerUrls}`;
     if (second !== undefined) {
       const names = this.#members.map((each) => shellWord(each.name)).join(', ');
       return `${restored}, but the backup has ${names}; to keep them, restore with --all-members, or each with its --name`;

@@ -95,7 +95,7 @@ export async function restore(
       : await createAllMembers(input, destination, options);
   if (options.disablesAuth) {
     options.onNotice(
-      'Warning: authentication is off in the restored data, so every client that can connect may read and write all keys. Once it is served, run "etcdkit user passwd root" and "etcdkit auth enable".',
+      'Warning: authentication is off in the restored data, so every client that can connect may read and write all keys. Once the cluster is running, run "etcdkit user passwd root" and "etcdkit auth enable".',
     );
   }
   // A disposable snapshot may have been moved, so the checks read the new directory.
@@ -179,7 +179,7 @@ async function warnOfAlarms(
 async function warnOfMissingBump(path: string, options: RestoreOptions): Promise<void> {
   if ((await endsWithBump(nodeFs, path)) || !(await hasKubernetesData(nodeFs, path))) return;
   options.onNotice(
-    `Warning: this is the data of Kubernetes, and its revision was not bumped, so controllers and kubelets may keep stale caches. For a live cluster, restore with ${options.bumpAdvice}.`,
+    `Warning: this is Kubernetes data, and its revision was not bumped, so controllers and kubelets may keep stale caches. For a live cluster, restore with ${options.bumpAdvice}.`,
   );
 }
 

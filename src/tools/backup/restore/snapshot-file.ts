@@ -30,8 +30,8 @@ export async function snapshotFileOf(
   { skipsHashCheck, bumpRevision }: SnapshotFileOptions,
 ): Promise<AsyncIterable<Buffer>> {
   if (await isLmdbFile(nodeFs, path)) {
-    const hint = 'restore it to a data directory, and then name the file member/snap/db in that';
-    throw new ToolError('invalid-input', `${path} is a database of etcdkit, not a snapshot`, {
+    const hint = 'restore it to a data directory, and then use the file member/snap/db from there';
+    throw new ToolError('invalid-input', `${path} is an etcdkit database, not a snapshot`, {
       hint,
     });
   }

@@ -57,7 +57,7 @@ export async function verifyBackup(options: VerifyBackupOptions): Promise<Snapsh
   if (damage !== undefined) throw new BackupDamage(`its database ${damage}`);
   if (!hasTrailingHash((await fs.stat(path))?.size ?? 0)) {
     options.onWarning?.(
-      'the file has no hash at its end, so changed values cannot be found; a restore needs --skip-hash-check',
+      'the file has no hash at its end, so corrupted values cannot be detected; a restore needs --skip-hash-check',
     );
   }
   const facts = await snapshotFacts(fs, path);

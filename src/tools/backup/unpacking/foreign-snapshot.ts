@@ -56,7 +56,7 @@ export async function* withoutLayers(file: Chunks, options: SnapshotOptions): Ch
     // If the unpacked content does not begin like a database, refuse it now. Otherwise up to
     // `maxBytes` would be written to disk before anybody notices.
     const isOther = depth > 0 && start.length >= headBytes && !isDatabaseHead(start);
-    if (isOther) throw new BackupDamage('what it contains is no snapshot of etcd');
+    if (isOther) throw new BackupDamage('it does not contain an etcd snapshot');
     yield* content.chunks;
   } finally {
     await content.close();
