@@ -60,7 +60,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     '<%= config.bin %> doctor',
     '# From the server log alone\nkubectl logs POD --previous | <%= config.bin %> doctor --log -',
     '# From a support bundle, or any directory or archive with server logs\n<%= config.bin %> doctor support.zip',
-    '# A member of Kubernetes that does not start\n<%= config.bin %> doctor --kubeadm',
+    '# A kubeadm member that does not start\n<%= config.bin %> doctor --kubeadm',
     '# A member managed by systemd\njournalctl -u etcd -n 200 | <%= config.bin %> doctor --settings /etc/default/etcd --log -',
     '# Why it was slow last night\nkubectl logs POD | <%= config.bin %> doctor --log - --since yesterday',
     '# The same from metrics, without access to etcd\n<%= config.bin %> doctor --prometheus http://localhost:9090 --since yesterday',

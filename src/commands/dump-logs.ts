@@ -38,7 +38,7 @@ const OWN_FLAGS = {
   limit: valueFlag(
     'uint',
     String(COMPARED_ENTRIES),
-    'with several members: entries to list of each side; with one: like --last',
+    'with several members: how many entries to list for each side; with one: like --last',
   ),
   ...MEMBER_FLAGS,
 };

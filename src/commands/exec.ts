@@ -200,7 +200,7 @@ async function start(request: ClusterRequest): Promise<Cluster> {
   return Cluster.start(request).catch((error: unknown) => {
     if (!(error instanceof RangeError)) throw error;
     if ('option' in error) throw badArguments(`invalid --${error.option}: ${error.message}`);
-    throw new CommandFailure(ExitCode.Error, `the etcd cannot start: ${error.message}`, {
+    throw new CommandFailure(ExitCode.Error, `etcd cannot start: ${error.message}`, {
       cause: error,
     });
   });

@@ -104,7 +104,7 @@ export default class Export extends OfflineCommand<typeof FLAGS> {
 function targetOf(text: string): ExportTarget {
   const target = EXPORT_TARGETS.find((known) => known === text);
   if (target !== undefined) return target;
-  throw badArguments(`unknown --target-version "${text}": it is 3.4, 3.5, 3.6 or 3.7`);
+  throw badArguments(`unknown --target-version "${text}": must be 3.4, 3.5, 3.6 or 3.7`);
 }
 
 /**

@@ -85,7 +85,7 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
 /** @throws CommandFailure if the flags contradict each other */
 function checkFlags({ flags, given, positionals }: Input): void {
   if (flags.try && given.has('timeout'))
-    throw badArguments('--try and --timeout exclude each other');
+    throw badArguments('--try and --timeout are mutually exclusive');
   if (flags.timeout < 0 || flags['kill-after'] < 0) {
     throw badArguments('--timeout and --kill-after must not be negative');
   }

@@ -257,7 +257,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       const stopped = once(abortedBySignals(), 'abort');
       const url = server.url + view;
       await this.write(`${this.format === 'json' ? JSON.stringify({ url }) : url}\n`);
-      this.terminal.error(`Open this URL to see ${name}, read-only. Ctrl-C ends it.\n`);
+      this.terminal.error(`Open this URL to see ${name}, read-only. Ctrl-C stops it.\n`);
       await stopped;
     } finally {
       await server.close();

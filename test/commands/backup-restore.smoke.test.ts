@@ -76,7 +76,7 @@ it('with --if-missing restores once, and then needs no backup', async () => {
 it('refuses --disable-auth in a restore before each start', async () => {
   const argv = ['backups', `--data-dir=${await tempDir()}`, '--if-missing', '--disable-auth'];
   expect(await runCommand(BackupRestore, argv)).toMatchObject({
-    stderr: expect.stringContaining('--if-missing excludes --disable-auth'),
+    stderr: expect.stringContaining('--if-missing cannot be used with --disable-auth'),
     exitCode: 128,
   });
 });

@@ -113,7 +113,7 @@ describe('etcdkit exec', () => {
     });
     onTestFinished(() => listen.mockRestore());
     expect(await runCommand(Exec, ['--', 'true'])).toMatchObject({
-      stderr: 'Error: the etcd cannot start: out of range\n',
+      stderr: 'Error: etcd cannot start: out of range\n',
       exitCode: 1,
     });
   });

@@ -46,7 +46,7 @@ describe('etcdkit pick-survivor', () => {
   it('names the member with the most entries, and prints the command that starts a new cluster from it', async () => {
     const { stdout, stderr, exitCode } = await pick('early', 'late one');
     expect({ stderr, exitCode }).toEqual({ stderr: '', exitCode: 0 });
-    expect(stdout).toContain('late one has the most');
+    expect(stdout).toContain('late one is the most up to date');
     const command = /^ {2}etcdkit serve --name (m\d) --data-dir '(.*)' --force-new-cluster$/m.exec(
       stdout,
     );
@@ -68,7 +68,7 @@ describe('etcdkit pick-survivor', () => {
     await truncate(join(wal, segment), 0);
     await writeFile(join(wal, segment), Buffer.alloc(4096, 0x55));
     const { stdout } = await pick('early', 'damaged');
-    expect(stdout).toContain('early has the most');
+    expect(stdout).toContain('early is the most up to date');
     expect(stdout).toMatch(/damaged .*a part of the log is missing/);
   });
 

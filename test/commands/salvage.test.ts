@@ -106,7 +106,7 @@ describe.each(AGED_SERVERS)('a member of %s', (server) => {
     const [oldest = ''] = (await readdir(snap)).filter((name) => name.endsWith('.snap')).sort();
     await writeFile(join(snap, oldest), '');
     expect(await exitCodes(data)).toEqual([0, 0, 0, 0, 0]);
-    expect((await runCommand(Doctor, [data])).stdout).toContain('a start does not need it');
+    expect((await runCommand(Doctor, [data])).stdout).toContain('does not need it to start');
   });
 
   it.each(['whole', 'purged'] as const)(

@@ -197,7 +197,7 @@ export function checkRestoreFlags(input: Input): void {
   else checkFlagsForCluster(flags, given);
   checkFlagsForFiles(input);
   if (flags['if-missing'] && flags['disable-auth']) {
-    throw badArguments('--if-missing excludes --disable-auth', {
+    throw badArguments('--if-missing cannot be used with --disable-auth', {
       hint: 'an existing member would keep its passwords, and a later restore would open the cluster unnoticed; restore once, into a new directory',
     });
   }
@@ -208,7 +208,7 @@ export function checkRestoreFlags(input: Input): void {
     given.has(name),
   );
   if (flags['all-members'] && single !== undefined) {
-    throw badArguments(`--all-members excludes --${single}`);
+    throw badArguments(`--all-members cannot be used with --${single}`);
   }
 }
 
@@ -249,7 +249,7 @@ function checkFlagsForCluster(flags: BackupRestoreFlags, given: ReadonlySet<stri
   const target = given.has('to') ? '--to with a cluster' : '--into';
   const forDirectories = Object.keys({ ...RESTORE_FLAGS, ...CLUSTER_FLAGS });
   const other = forDirectories.find((name) => name !== 'name' && given.has(name));
-  if (other !== undefined) throw badArguments(`${target} excludes --${other}`);
+  if (other !== undefined) throw badArguments(`${target} cannot be used with --${other}`);
 
   // Unless objects are selected, exactly one of --prefix and --all-keys says which keys are meant.
   const selectsObjects = selectionToPutBack(flags, given) !== undefined;
@@ -259,7 +259,7 @@ function checkFlagsForCluster(flags: BackupRestoreFlags, given: ReadonlySet<stri
     });
   }
   if (flags['with-leases'] && flags['without-leases']) {
-    throw badArguments('--with-leases excludes --without-leases');
+    throw badArguments('--with-leases cannot be used with --without-leases');
   }
   const destroys = flags.overwrite || flags['delete-created'];
   if (given.has('prefix') && flags.prefix === '' && destroys && !flags['dry-run']) {

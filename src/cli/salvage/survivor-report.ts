@@ -78,11 +78,11 @@ function instructions(
   // `--force-new-cluster` drops the entries that the chosen member does not know to be committed.
   // The leader may have committed them and answered its clients all the same.
   const lost = longest - best.committedIndex;
-  const most = `${shownKey(argumentBytes(best.path))} has the most: all entries up to ${best.committedIndex}.`;
+  const most = `${shownKey(argumentBytes(best.path))} is the most up to date: it has all entries up to ${best.committedIndex}.`;
   if (command === salvage) {
     return [
       most,
-      'If enough members for a quorum can still start, start those. Otherwise do not use --force-new-cluster, with which etcd would drop entries of this member or stop. This builds a cluster of one for etcd, and prints how to put it in place:',
+      'If enough members for a quorum can still start, start those. Otherwise do not use --force-new-cluster, with which etcd would drop entries of this member or stop. This builds a single-member cluster for etcd, and prints how to put it in place:',
       `  ${salvage}`,
     ];
   }
@@ -99,12 +99,12 @@ function instructions(
         ({ path, committedIndex }) =>
           `${shownKey(argumentBytes(path))} cannot be used, but had entries up to ${committedIndex}. \`etcdkit salvage\` may save more from it.`,
       ),
-    'Copy the directory, then continue with this member as a new cluster of one. Add the other flags that it had, such as those for URLs and TLS:',
+    'Copy the directory, then continue with this member as a new single-member cluster. Add the other flags that it had, such as those for URLs and TLS:',
     `  ${command}`,
     ...(owner
       ? [`Run it as the member's own user (${owner}), or else chown its new files afterwards.`]
       : []),
-    'When it runs, start it again without --force-new-cluster, and add new members with empty directories. Never start the other old members with their data again: they could continue the old cluster beside this one.',
+    'Once it is running, restart it without --force-new-cluster, and add new members with empty directories. Never start the other old members with their data again: they could continue the old cluster beside this one.',
   ];
 }
 

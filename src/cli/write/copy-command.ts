@@ -53,7 +53,7 @@ export function copyNames(
     });
   }
   if (flags['with-leases'] && flags['without-leases'])
-    throw badArguments('--with-leases excludes --without-leases');
+    throw badArguments('--with-leases cannot be used with --without-leases');
   const shown = (key: string): string => shownKey(argumentBytes(key));
   let [to, place] = [second ?? from, flags.to];
   if (place === '' && LIKE_A_CLUSTER.test(to) && !LIKE_A_CLUSTER.test(from)) {

@@ -164,7 +164,7 @@ async function whatToPrune(
     );
   }
   if (retention !== undefined && names.length > 0) {
-    throw badArguments('the name of a backup excludes the --keep flags');
+    throw badArguments('a backup name cannot be used with the --keep flags');
   }
   return { location: inPath?.store ?? typed.location, retention, selection };
 }

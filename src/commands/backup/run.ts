@@ -331,7 +331,8 @@ function checkFileFlags(flags: FlagValues<typeof FLAGS>): void {
     throw badArguments(
       '--from, --include and --include-control-plane need a directory or a bucket in --to',
     );
-  if (flags.from !== '' && flags.schedule !== '') throw badArguments('--from excludes --schedule');
+  if (flags.from !== '' && flags.schedule !== '')
+    throw badArguments('--from cannot be used with --schedule');
   if (flags.from === '' && flags['taken-at'] !== '') throw badArguments('--taken-at needs --from');
 }
 

@@ -154,12 +154,13 @@ function whatToCheck(flags: FlagValues<typeof FLAGS>): {
     throw badArguments('--encryption-provider-config needs --drill');
   }
   if (flags.tag !== '' && (flags.all || demand !== undefined)) {
-    throw badArguments('--tag excludes --all, --window and --max-age');
+    throw badArguments('--tag cannot be used with --all, --window or --max-age');
   }
   const state = chosenState(flags);
-  if (flags.all && !isLatest(state)) throw badArguments('--all excludes --rev and --time');
+  if (flags.all && !isLatest(state))
+    throw badArguments('--all cannot be used with --rev or --time');
   if (demand !== undefined && !isLatest(state)) {
-    throw badArguments('--window and --max-age exclude --rev and --time');
+    throw badArguments('--window and --max-age cannot be used with --rev or --time');
   }
   return { state, demand };
 }

@@ -72,7 +72,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     '<%= config.bin %> data du --from default.etcd --depth 2',
     '<%= config.bin %> data du /app/ --prefix --from backup.db',
     '<%= config.bin %> data du --from backup.db --by key',
-    '# Resources of Kubernetes\n<%= config.bin %> data du --from backup.db --by kind',
+    '# By Kubernetes resource\n<%= config.bin %> data du --from backup.db --by kind',
     '<%= config.bin %> data du --from backup.db --by namespace',
   ];
   static override section: Section = 'Utility commands';

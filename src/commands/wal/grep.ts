@@ -66,7 +66,7 @@ const FLAGS = {
     '',
     `${SEARCH_FLAGS.kind.description}; or Kubernetes objects of some kinds, spelled as for kubectl`,
   ),
-  outcome: valueFlag('strings', '', `entries with some outcomes: ${OUTCOME_KINDS.join(', ')}`),
+  outcome: valueFlag('strings', '', `entries with these outcomes: ${OUTCOME_KINDS.join(', ')}`),
   'only-matching': boolFlag('print only the matching operations of a transaction'),
   ...DECODE_FLAGS,
   ...REVISION_FLAGS,
@@ -104,7 +104,7 @@ interface Summary extends TableOptions {
 export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Finds the WAL entries that changed a key';
   static override description =
-    'Prints the WAL entries that write some keys or values, are of some kind, were sent by a user (if authentication was enabled), made some revisions, or were sent in some period (in a WAL of etcdkit, or under Kubernetes). The expiry or revocation of a lease counts as a write of its keys. Each has its outcome, for which the database beside the WAL is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Several files are given as arguments, in place of --from. Also reads the WAL of a running member, and skips corrupt records. A terminal gets one readable line for each entry. In a pipe or with --full, Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the WAL cannot be read.';
+    'Prints the WAL entries selected by key, value, kind, user (if authentication was enabled), revision or time (in a WAL of etcdkit, or under Kubernetes). The expiry or revocation of a lease counts as a write of its keys. Each has its outcome, for which the database beside the WAL is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Several files are given as arguments, in place of --from. Also reads the WAL of a running member, and skips corrupt records. A terminal gets one readable line for each entry. In a pipe or with --full, Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the WAL cannot be read.';
   static override knownAs = ['wal find|search|blame'];
   static override formats = ['simple', 'json', 'k8s', 'yaml'] as const;
   static override usage = 'wal grep [options] [key] --from <data dir, WAL dir or file>';
@@ -298,7 +298,7 @@ function grepFailure(error: unknown): unknown {
 function outcomeKindOf(name: string): OutcomeKind {
   const kind = OUTCOME_KINDS.find((each) => each === name.replace(/[_ ]/, '-'));
   if (kind !== undefined) return kind;
-  throw badArguments(`unknown --outcome ${name}; known are ${OUTCOME_KINDS.join(', ')}`);
+  throw badArguments(`unknown --outcome ${name}; valid values: ${OUTCOME_KINDS.join(', ')}`);
 }
 
 /**

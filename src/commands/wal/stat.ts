@@ -43,7 +43,7 @@ const COLUMNS = ['PUTS', 'DELETES', 'BYTES'];
 export default class WalStat extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Shows the most frequently written keys in a WAL';
   static override description =
-    'Adds up the writes in the WAL of a running or stopped member, by prefix or, with `--by key`, by key, including writes of the v2 API and the keys that ended leases deleted. Requests that are known to have changed nothing are only counted. The WAL has the most recent writes; older ones were purged after snapshots.';
+    'Adds up the writes in the WAL of a running or stopped member, by prefix or, with `--by key`, by key, including writes of the v2 API and the keys deleted by expired or revoked leases. Requests that are known to have changed nothing are only counted. The WAL has the most recent writes; older ones were purged after snapshots.';
   static override knownAs = ['wal stats|status|top'];
   static override formats = ['simple', 'json', 'table'] as const;
   static override usage = 'wal stat <data dir, WAL dir or files>';

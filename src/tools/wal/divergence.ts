@@ -55,7 +55,7 @@ function requireOneCluster(logs: readonly EntryLog[]): void {
   const ids = known.map(
     ({ outline, files }) => `${files.directory} of ${outline.identity.clusterId.toString(16)}`,
   );
-  throw new ToolError('failed', `the WALs are of different clusters: ${ids.join(', ')}`, {
+  throw new ToolError('failed', `the WALs are from different clusters: ${ids.join(', ')}`, {
     hint: '"etcdkit diff" compares the keys of any two data directories',
   });
 }

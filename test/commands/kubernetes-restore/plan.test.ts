@@ -167,7 +167,7 @@ describe('an incomplete restore', () => {
   });
 
   it.each([
-    ['the value is no Kubernetes object', { 'configmaps/shop/a': 'text' }],
+    ['the value is not a Kubernetes object', { 'configmaps/shop/a': 'text' }],
     ['the value is damaged', { 'configmaps/shop/a': objectAt('configmaps/shop/a').slice(0, -9) }],
     [
       'its owner Deployment lost is neither in the cluster nor at revision',

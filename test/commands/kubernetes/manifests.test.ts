@@ -85,7 +85,9 @@ it('no name from the data leaves the directory, or shares a file with another', 
   for (const path of result.paths)
     expect(path).toMatch(/^3-namespaces(\/[a-z0-9%][a-z0-9%._+-]*){3}$/);
   expect(await readdir(root)).toHaveLength(1);
-  expect(result.stderr).toContain('shop/b is left out: the object has another name than its key');
+  expect(result.stderr).toContain(
+    'shop/b is left out: the object has a name that does not match its key',
+  );
   expect(result.exitCode).toBe(1);
 });
 
@@ -115,7 +117,7 @@ it('names each value that it cannot read, writes the rest, and fails', async () 
   expect(stderr.replaceAll('/registry/', '').split('\n')).toEqual([
     expect.stringMatching(/^configmaps\/shop\/cut is left out, because it is damaged: truncated/),
     'configmaps/shop/newer lacks fields that are unknown: field 99 of core/v1.ConfigMap',
-    'configmaps/shop/text is left out: it is no Kubernetes object',
+    'configmaps/shop/text is left out: it is not a Kubernetes object',
     'gadgets/shop/a is left out: the type v1 Gadget is unknown',
     'namespaces/shop is being deleted at this revision, so some of its objects may be gone',
     'secrets/shop/db is left out, because it is encrypted: the configuration lacks the aescbc key one',

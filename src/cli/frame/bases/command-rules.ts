@@ -38,7 +38,7 @@ export async function confirmCluster(
   const question = `${setting} overrides --context ${flags.context}. Continue with that cluster?`;
   if (await agrees(terminal, question)) return;
   throw new CommandFailure(ExitCode.Error, 'nothing was changed', {
-    hint: `"unset ${variable}" lets the context count`,
+    hint: `"unset ${variable}" makes the context take effect`,
   });
 }
 

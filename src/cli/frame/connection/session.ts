@@ -250,7 +250,9 @@ export class Session {
   ): Promise<Client> {
     if (contextNameIn(endpoint) !== undefined) {
       if (access.tls === undefined && access.user === undefined) return this.client([endpoint]);
-      throw badArguments(`${endpoint} has its own certificates and user, and excludes --dest-*`);
+      throw badArguments(
+        `${endpoint} has its own certificates and user, and cannot be used with --dest-*`,
+      );
     }
     const { tls: _tls, user: _user, password: _password, token: _token, ...limits } = this.#shared;
     // If this session's context is read-only and the destination is one of its own endpoints, the

@@ -229,7 +229,7 @@ export class GoogleBucket implements Bucket {
   ): Promise<void> {
     if (!md5Hash || md5 === undefined || md5Hash === md5) return;
     await this.remove(key);
-    const reason = 'the service has stored other bytes than those sent, so the file was removed';
+    const reason = 'the service has stored different bytes than were sent, so the file was removed';
     throw new StoreError(`${this.#location.title}/${key}: ${reason}`, undefined);
   }
 

@@ -263,6 +263,6 @@ function misfit({ facts, time }: CheckedSnapshot, { manifest, end }: Chain): Too
   const message = `${own} does not fit the history of the backup ${manifest.name} (revision ${end.revision}), and is not stored`;
   const hint = isUpperBound(time)
     ? 'it may be a copy of an older file, or of a restored or another cluster. Say with --taken-at when it was taken, or give it a store of its own'
-    : 'it is of another cluster or timeline, or its date is wrong. Give it a store of its own, or correct the date with --taken-at';
+    : 'it is from another cluster or timeline, or its date is wrong. Give it a store of its own, or correct the date with --taken-at';
   return new ToolError('failed', message, { hint });
 }

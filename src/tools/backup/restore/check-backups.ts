@@ -263,7 +263,7 @@ async function chosenTargets(
   if (options.acceptsReset && (inventory === undefined || isNamed || !isLatest(state))) {
     throw new ToolError(
       'invalid-argument',
-      '--accept-reset takes a whole store, and no single backup or state',
+      '--accept-reset takes a whole store, not a single backup or state',
     );
   }
   if (inventory === undefined) requireLatest(location, state);

@@ -308,7 +308,7 @@ export class Follower {
   readonly #onUntidy = ({ message }: StoreError): void => {
     if (this.#hasWarnedOfUntidy) return;
     this.#hasWarnedOfUntidy = true;
-    const problem = `Warning: small files of changes stay in the store; backup prune removes those that are replaced: ${message}`;
+    const problem = `Warning: small incremental backups stay in the store; backup prune removes those that are replaced: ${message}`;
     this.#options.onEvent({ kind: 'problem', problem });
   };
 }

@@ -56,7 +56,7 @@ export class MembersWatch {
       if (!(error instanceof RpcError)) throw error;
       if (TEMPORARY_CODES.includes(error.code) || this.#hasWarned) return undefined;
       this.#hasWarned = true;
-      const problem = `Warning: changes of the members are not noticed: ${error.message}`;
+      const problem = `Warning: membership changes cannot be detected: ${error.message}`;
       onEvent({ kind: 'problem', problem });
       return undefined;
     }

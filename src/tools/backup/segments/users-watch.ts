@@ -63,7 +63,7 @@ export class UsersWatch {
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       if (TEMPORARY_CODES.includes(error.code)) return undefined;
-      this.#warn(`changes of users and roles are not noticed: ${error.message}`);
+      this.#warn(`changes to users and roles cannot be detected: ${error.message}`);
       return undefined;
     }
   }

@@ -48,7 +48,7 @@ export function clustersOf(chains: readonly Chain[]): Chain[][] {
 export function clustersWarning(chains: readonly Chain[]): string | undefined {
   const ids = clustersOf(chains).map((cluster) => clusterIdOf(cluster.at(-1) as Chain));
   if (ids.length < 2) return undefined;
-  return `this place has backups of ${ids.length} clusters (${ids.join(', ')}), so a restore needs the name of a file; give each cluster a place of its own`;
+  return `this store has backups of ${ids.length} clusters (${ids.join(', ')}), so a restore needs the name of a file; give each cluster its own store`;
 }
 
 /**

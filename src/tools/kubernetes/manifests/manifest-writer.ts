@@ -219,7 +219,7 @@ export class ManifestWriter {
       this.#problems++;
       this.#options.onProblem(`${shownKey(keyValue.key)} ${text}`);
     };
-    if (decoded === undefined) return fail('is left out: it is no Kubernetes object');
+    if (decoded === undefined) return fail('is left out: it is not a Kubernetes object');
     const { object, storage, apiVersion, kind, damage, notDecrypted } = decoded;
     if (notDecrypted !== undefined)
       return fail(`is left out, because it is encrypted: ${notDecrypted}`);
@@ -235,7 +235,7 @@ export class ManifestWriter {
       namespace !== key.namespace ||
       keyValue.key.toString().includes('\ufffd')
     ) {
-      return fail('is left out: the object has another name than its key');
+      return fail('is left out: the object has a name that does not match its key');
     }
     if (apiVersion === 'v1' && kind === 'Secret' && !this.#options.decoding.showSecrets) {
       this.#leaveOut('secret', key.resource);

@@ -339,7 +339,7 @@ export class ApiServer {
       throw new Refusal(`the API server refuses: ${text}${advice}`, status);
     throw new ToolError(
       'failed',
-      `kubectl ${verb} failed: ${failed ? text : 'its answer is no object'}`,
+      `kubectl ${verb} failed: ${failed ? text : 'its answer is not an object'}`,
       {
         hint: WITHOUT_IT,
       },

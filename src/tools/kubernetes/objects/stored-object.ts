@@ -344,7 +344,7 @@ export function countsOf(objects: readonly ObjectKey[]): string {
 }
 
 function faultOf(decoded: DecodedValue | undefined, options: DecodeOptions): string | undefined {
-  if (decoded === undefined) return 'the value is no Kubernetes object';
+  if (decoded === undefined) return 'the value is not a Kubernetes object';
   if (decoded.damage !== undefined) return `the value is damaged: ${decoded.damage}`;
   // A failure to decrypt is a fault only if we had the keys to try. We never have those of a KMS.
   const hasTried = options.decryption !== undefined && decoded.encryption?.provider !== 'kms';

@@ -88,7 +88,7 @@ export async function examineDatabase(
   // shows as keys without an applied index, or as an unknown bucket in place of a known one.
   const { buckets, revision } = verdict.checked;
   if (revision > 1 && glanced.position?.appliedIndex === 0) {
-    const fault = 'is damaged: it has keys, but does not tell from which entries';
+    const fault = 'is damaged: it has keys, but does not record which entries it has applied';
     return { ...glanced, verdict, fault, position: undefined };
   }
   const isAbsent = (bucket: string) => buckets.every(({ name }) => name !== bucket);

@@ -35,10 +35,11 @@ export function isOfDatabase({ kind }: Finding): boolean {
 }
 
 const WHY_HARMLESS: Partial<Record<Finding['kind'], string>> = {
-  'log-torn': 'that is within the last write, as after a crash, and a start removes it',
-  'snapshot-file': 'a start does not need it',
-  'database-unused': 'a start of etcdkit keeps it under another name',
-  'database-missing': 'a start rebuilds it from the log',
+  'log-torn':
+    'that is within the last write, as after a crash, and the member removes it at startup',
+  'snapshot-file': 'the member does not need it to start',
+  'database-unused': 'etcdkit renames it at startup',
+  'database-missing': 'the member rebuilds it from the log at startup',
 };
 
 /** Describes a finding whose effect is `none`, and says why it is harmless. */
