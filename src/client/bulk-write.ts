@@ -88,11 +88,11 @@ export function bulkWrite<Write extends ConditionalWrite>(
   });
 }
 
-type Verdict = Pick<WriteOutcome, 'result' | 'exists'>;
+type OperationResult = Pick<WriteOutcome, 'result' | 'exists'>;
 
 /** The results of the writes that were sent in one transaction. */
 interface Sent {
-  readonly results: Verdict[];
+  readonly results: OperationResult[];
   readonly revision: number;
 }
 
@@ -260,7 +260,7 @@ function guardOf({ key, notAfter, isExact = false }: ConditionalWrite): Compare[
   return [compare(key, 'modRevision', '<', notAfter + 1)];
 }
 
-function resultOf({ response }: ResponseOp): Verdict {
+function resultOf({ response }: ResponseOp): OperationResult {
   if (response?.$case !== 'responseTxn') return { result: 'newer' };
   if (response.value.succeeded) return { result: 'unchanged' };
   const inner = response.value.responses[0]?.response;

@@ -3,12 +3,12 @@ import { humanizeBytes } from '../../base/go-format.js';
 import type {
   DamageSite,
   ReadableBucket,
-  Verdict,
+  VerifiedFile,
 } from '../../tools/files/database/verify-file.js';
 import { JsonObject } from '../output/go-json.js';
 
 /** Formats the result of `db verify` as text. */
-export function verdictText(file: string, verdict: Verdict): string {
+export function verdictText(file: string, verdict: VerifiedFile): string {
   if (verdict.isSound) {
     const { buckets, usedPages, revision } = verdict.checked;
     const rows = buckets.reduce((sum, bucket) => sum + bucket.rows, 0);
@@ -34,7 +34,7 @@ export function verdictText(file: string, verdict: Verdict): string {
 }
 
 /** Formats the result as a JSON object. */
-export function verdictJson(file: string, verdict: Verdict): string {
+export function verdictJson(file: string, verdict: VerifiedFile): string {
   const json = new JsonObject()
     .requiredString('path', file)
     .requiredBoolean('sound', verdict.isSound);

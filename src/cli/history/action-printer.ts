@@ -7,7 +7,7 @@ import type { Selection } from '../../tools/decoding/object-selector.js';
 import type { ReadResult } from '../../tools/read/read.js';
 import { restoreText } from '../../tools/read/restore-text.js';
 import type { Restore } from '../../tools/sources/lineage.js';
-import { isExact } from '../../tools/sources/time/timeline.js';
+import { isExact } from '../../tools/sources/time/chronology.js';
 import {
   type ActionChange,
   firstRevisionOf,

@@ -43,7 +43,7 @@ import type {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { SnapshotSummary } from '../../tools/files/snapshots/snapshot-status.js';
 import type { LeaseTimes } from '../../tools/read/cluster-state/cluster-state.js';
-import type { Access, Verdict } from '../etcdctl/auth/access.js';
+import type { Access, AccessDecision } from '../etcdctl/auth/access.js';
 import type { KeyRange } from '../etcdctl/kv/key-range.js';
 import { joined, type Output } from './output.js';
 import type { OutputFormat } from './output-format.js';
@@ -97,7 +97,7 @@ export interface AccessAnswer {
   readonly user: string;
   readonly access: Access;
   readonly range: KeyRange;
-  readonly verdict: Verdict;
+  readonly verdict: AccessDecision;
 }
 
 /** Which part of a response `get` prints. */

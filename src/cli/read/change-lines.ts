@@ -6,8 +6,8 @@
 import { plainObject } from '../../base/plain-value.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
 import { type ChangeSummary, LEASE_FIELD } from '../../tools/read/describe-change.js';
+import { isExact, type TimeBounds } from '../../tools/sources/time/chronology.js';
 import { timeText } from '../../tools/sources/time/moment.js';
-import { isExact, type TimeBounds } from '../../tools/sources/time/timeline.js';
 import { factWords } from '../output/fact-words.js';
 import type { Members } from '../output/record-fields.js';
 import { textWidth } from '../output/text-width.js';

@@ -5,7 +5,7 @@ import { type ChangeSummary, describeChange } from '../../tools/read/describe-ch
 import type { HistoryBatch } from '../../tools/read/history-question.js';
 import type { OriginalChange } from '../../tools/sources/change-origins.js';
 import { boundsText } from '../../tools/sources/time/choose-revision.js';
-import { isExact } from '../../tools/sources/time/timeline.js';
+import { isExact } from '../../tools/sources/time/chronology.js';
 import { changeRecord, changeText } from '../output/change-text.js';
 import type { RecordFormat } from '../output/key-records.js';
 import type { ShownOptions } from '../output/shown-value.js';
@@ -64,25 +64,25 @@ export class TimedView {
   }
 
   /** Returns the entries of those changes that are not folded. */
-  entries({ changes, timeline }: HistoryBatch): Entry[] {
+  entries({ changes, chronology }: HistoryBatch): Entry[] {
     const { decoding, format, hidesValues } = this.#options;
     return changes.flatMap((change): Entry[] => {
       // Most changes are heartbeats. Their keys alone identify them, so their values need not be
       // decoded.
       if (this.#fold(routineOfKey(change.keyValue.key))) return [];
-      const summary = describeChange(change, { timeline, decoding });
+      const summary = describeChange(change, { chronology, decoding });
       const { routine, time } = summary;
       if (format !== undefined)
         return [() => changeRecord(change, format, decoding, summaryMembers(summary))];
       if (this.#fold(routine)) return [];
       this.#hasShown = true;
       this.#hasShownNet ||= change.gap !== undefined;
-      for (const name of isExact(time) || time.isDoubtful ? [] : (timeline?.evidence ?? []))
+      for (const name of isExact(time) || time.isDoubtful ? [] : (chronology?.evidence ?? []))
         this.#estimatedBy.add(name);
       this.#noteUninstall(summary);
       const facts = hidesValues ? { ...summary.facts, value: undefined } : summary.facts;
       // That every change was before now is not worth a column.
-      const isUntimed = this.#table && time.notBefore === undefined && !timeline?.evidence.length;
+      const isUntimed = this.#table && time.notBefore === undefined && !chronology?.evidence.length;
       const shown = {
         ...summary,
         facts,

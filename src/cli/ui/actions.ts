@@ -1,6 +1,6 @@
 import { keyBytes, keyText } from '../../base/bytes.js';
 import { prefixRange } from '../../tools/sources/source.js';
-import { isExact } from '../../tools/sources/time/timeline.js';
+import { isExact } from '../../tools/sources/time/chronology.js';
 import {
   type Action,
   firstRevisionOf,
@@ -33,7 +33,7 @@ export async function listActions(
   signal: AbortSignal,
 ): Promise<ActionList> {
   const list = await changes.list({ ...query, routine: undefined }, signal);
-  const { keys, decoding, timeline, prefix } = source;
+  const { keys, decoding, chronology, prefix } = source;
   const isListed = ({ changes: all }: Action): boolean =>
     list.changes.some(({ key, revision }) => {
       const change = all.get(key);
@@ -42,7 +42,7 @@ export async function listActions(
   const found = await wholeActions({
     source: keys,
     decoding,
-    timeline,
+    chronology,
     // A page that is limited to a prefix shows nothing of other keys.
     range: prefix === '' ? undefined : prefixRange(keyBytes(prefix)),
     revisions: list.changes.map(({ revision }) => revision),

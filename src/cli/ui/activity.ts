@@ -67,7 +67,7 @@ export async function activity(
     })),
     restores: restoresIn(source.keys, read).map(restoreText),
     namespaces: [...namespaces].filter(Boolean).sort().slice(0, OFFERED.namespaces),
-    evidence: source.timeline?.evidence ?? (source.timesFailure === undefined ? undefined : []),
+    evidence: source.chronology?.evidence ?? (source.timesFailure === undefined ? undefined : []),
     countsStatusesBefore,
     isEstimate: changes.some(({ revision, time }) => !source.timeOf(revision, time).isExact),
   };

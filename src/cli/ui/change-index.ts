@@ -2,7 +2,7 @@ import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { RegistryKeys } from '../../tools/decoding/registry-keys.js';
 import { isJoined, partsIn } from '../../tools/sources/abilities.js';
 import { type KeySource, prefixRange } from '../../tools/sources/source.js';
-import type { TimeBounds } from '../../tools/sources/time/timeline.js';
+import type { TimeBounds } from '../../tools/sources/time/chronology.js';
 import { type CountedPast, countPast } from './counted-past.js';
 import type { IndexedChange } from './indexed-change.js';
 import type { Span } from './page/api.js';

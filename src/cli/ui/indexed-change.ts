@@ -1,5 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
-import type { TimeBounds } from '../../tools/sources/time/timeline.js';
+import type { TimeBounds } from '../../tools/sources/time/chronology.js';
 
 /** A change without its value, as the page's `ChangeIndex` remembers it. */
 export interface IndexedChange {

@@ -131,7 +131,7 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
     notices: [
       ...notices,
       ...completeness.texts('caveat'),
-      ...(source.timeline?.notes ?? []),
+      ...(source.chronology?.notes ?? []),
       ...[source.timesFailure, source.originsFailure, decoding.decryption?.firstFailure].filter(
         (text) => text !== undefined,
       ),

@@ -13,14 +13,14 @@ import {
   type RequestOrigin,
   type SourceRevisions,
 } from '../../tools/sources/source.js';
-import { parseMoment } from '../../tools/sources/time/moment.js';
-import { readTimeline } from '../../tools/sources/time/read-timeline.js';
 import {
+  type Chronology,
   isExact,
   narrowed,
   type TimeBounds,
-  type Timeline,
-} from '../../tools/sources/time/timeline.js';
+} from '../../tools/sources/time/chronology.js';
+import { parseMoment } from '../../tools/sources/time/moment.js';
+import { readChronology } from '../../tools/sources/time/read-chronology.js';
 import { ChangeIndex } from './change-index.js';
 import type { Point, Span, Time } from './page/api.js';
 import type { Query } from './page/query.js';
@@ -73,7 +73,7 @@ export class ShownSource {
   readonly decoding: DecodeOptions;
   readonly index: ChangeIndex;
   /** Undefined until it has been read. */
-  timeline: Timeline | undefined;
+  chronology: Chronology | undefined;
   /** Grows each time the times have been read, so that the page knows when to draw again. */
   timesVersion = 0;
   timesFailure: string | undefined;
@@ -88,8 +88,8 @@ export class ShownSource {
   #gaps = '[]';
   /** The oldest revision for which {@link reach} has been called. */
   #reached = Number.POSITIVE_INFINITY;
-  /** The times that were last read around one moment, see {@link #timelineNear}. */
-  #near: { readonly millis: number; readonly timeline: Promise<Timeline> } | undefined;
+  /** The times that were last read around one moment, see {@link #chronologyNear}. */
+  #near: { readonly millis: number; readonly chronology: Promise<Chronology> } | undefined;
   /** How far the cluster's clock is ahead of this machine's, in ms. */
   #clockOffset = 0;
   #revisions: { readonly answer: Promise<SourceRevisions>; validUntil: number } | undefined;
@@ -123,7 +123,7 @@ export class ShownSource {
       // The cluster has been restored.
       this.timelineFlags = [];
       this.index.forget();
-      this.timeline = this.#times = this.#near = this.#firstRevision = undefined;
+      this.chronology = this.#times = this.#near = this.#firstRevision = undefined;
     }
     const gaps = JSON.stringify(revisions.gaps ?? []);
     if (gaps !== this.#gaps) this.index.forget();
@@ -182,8 +182,8 @@ export class ShownSource {
     if (last !== undefined && (isDone || started < last.dueAt)) return last.reading;
     const read = async (): Promise<void> => {
       try {
-        this.timeline = await readTimeline(this.keys, { decoding: this.decoding });
-        this.#clockOffset = this.timeline.clockOffsetMillis;
+        this.chronology = await readChronology(this.keys, { decoding: this.decoding });
+        this.#clockOffset = this.chronology.clockOffsetMillis;
         this.timelineFlags = await timelineFlags(this.keys);
         this.timesFailure = undefined;
       } catch (error) {
@@ -197,14 +197,14 @@ export class ShownSource {
     return times.reading;
   }
 
-  /** Starts to update {@link timeline}, and waits a short while for that. */
+  /** Starts to update {@link chronology}, and waits a short while for that. */
   async awaitTimes(signal: AbortSignal): Promise<void> {
     await Promise.race([this.readTimes(), pause(TIMES_MILLIS, { clock: nodeClock, signal })]);
   }
 
   timeOf(revision: number, stored?: TimeBounds): Time {
     const unknown = { notBefore: undefined, notAfter: undefined };
-    const bounds = narrowed(this.timeline?.boundsOf(revision) ?? unknown, stored);
+    const bounds = narrowed(this.chronology?.boundsOf(revision) ?? unknown, stored);
     return { ...bounds, isExact: isExact(bounds) };
   }
 
@@ -274,8 +274,8 @@ export class ShownSource {
     // The times of revisions come from the cluster's clock, so an age such as `2h` is counted back
     // from the present time on that clock, and not on this machine's.
     const offset = ageMillis === undefined ? 0 : this.#clockOffset;
-    const timeline = await this.#timelineNear(millis + offset);
-    if (timeline?.evidence.length) return { ...timeline.revisionsAt(millis + offset), millis };
+    const chronology = await this.#chronologyNear(millis + offset);
+    if (chronology?.evidence.length) return { ...chronology.revisionsAt(millis + offset), millis };
     const hint =
       "Choose revisions instead. Backups, members that run etcdkit and Kubernetes' Leases have times.";
     throw new ToolError('invalid-argument', this.timesFailure ?? 'this source has no times', {
@@ -284,20 +284,20 @@ export class ShownSource {
   }
 
   /**
-   * Returns a timeline that is exact around a time. {@link timeline} knows of most stored changes
+   * Returns times that are exact around a moment. {@link chronology} knows of most stored changes
    * only the period in the name of their file. For exact times, the files around `millis` are read.
    */
-  async #timelineNear(millis: number): Promise<Timeline | undefined> {
-    const { low = 0, high } = this.timeline?.revisionsAt(millis) ?? {};
-    if (low === high || !isJoined(this.keys)) return this.timeline;
+  async #chronologyNear(millis: number): Promise<Chronology | undefined> {
+    const { low = 0, high } = this.chronology?.revisionsAt(millis) ?? {};
+    if (low === high || !isJoined(this.keys)) return this.chronology;
     if (this.#near === undefined || Math.abs(this.#near.millis - millis) > MOMENT_MILLIS) {
       await this.reach(low);
       this.#near = {
         millis,
-        timeline: readTimeline(this.keys, { decoding: this.decoding, moments: [millis] }),
+        chronology: readChronology(this.keys, { decoding: this.decoding, moments: [millis] }),
       };
     }
-    return this.#near.timeline.catch((error: unknown) => {
+    return this.#near.chronology.catch((error: unknown) => {
       this.#near = undefined;
       throw error;
     });

@@ -5,7 +5,7 @@ import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js'
 import { isJoined } from '../../tools/sources/abilities.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import type { KeySource } from '../../tools/sources/source.js';
-import { readTimeline } from '../../tools/sources/time/read-timeline.js';
+import { readChronology } from '../../tools/sources/time/read-chronology.js';
 import { titleOf } from '../../tools/write/actions/action.js';
 import type { Coverage } from '../../tools/write/actions/coverage.js';
 import { findLeftOut, type LeftOut } from '../../tools/write/actions/left-out.js';
@@ -96,15 +96,15 @@ async function search(write: SelectedChanges, target: WriteTarget): Promise<Left
   try {
     const coverage = await write.coverage();
     // Grouping changes into actions needs their times. Changes from backups come with their times,
-    // so a timeline is read only for revisions that the running cluster still has.
+    // so a chronology is read only for revisions that the running cluster still has.
     const live = new ClusterSource({ client, callOptions, name: cluster.name });
     const { compacted } = await live.revisions();
     const isLive = source === cluster && coverage.revisions.some((one) => one > compacted);
-    let timeline = isLive ? await readTimeline(live, { decoding }) : undefined;
+    let chronology = isLive ? await readChronology(live, { decoding }) : undefined;
     // A real etcd has no times, but its backups may. They are slower to read, so they come second.
-    if (timeline?.evidence.length === 0 && isJoined(cluster))
-      timeline = await readTimeline(cluster, { decoding, listed: {} });
-    return await findLeftOut(coverage, { source, cluster, until: revision, decoding, timeline });
+    if (chronology?.evidence.length === 0 && isJoined(cluster))
+      chronology = await readChronology(cluster, { decoding, listed: {} });
+    return await findLeftOut(coverage, { source, cluster, until: revision, decoding, chronology });
   } catch (error) {
     // A user who may read only some keys could not take back changes of the others, so no warning
     // is needed.

@@ -3,10 +3,10 @@ import { boolFlag } from '../../base/flags/declaration.js';
 import {
   ACCESS_KINDS,
   type Access,
+  type AccessDecision,
   judge,
   MAY_EVERYTHING,
   type RolePermissions,
-  type Verdict,
 } from '../../cli/etcdctl/auth/access.js';
 import { type KeyRange, keyRange, type RangeFlags } from '../../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
@@ -83,7 +83,7 @@ async function verdictFor(
   user: string,
   access: Access,
   { key, rangeEnd }: KeyRange,
-): Promise<Verdict> {
+): Promise<AccessDecision> {
   const { roles } = await state.user(user);
   // A user with the role root may do everything. Do not ask the server for that role: it can be
   // granted without ever having been created.

@@ -65,8 +65,8 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
     const write = (content: string | Uint8Array) => this.write(content);
     await withLog(this.terminal, write, paths, flags, async (log, display) => {
       await display.outcomesOf(log);
-      const { datedPeriod, timelineOfEntries } = await import('../../tools/read/log-period.js');
-      const period = datedPeriod(await timelineOfEntries(log.reader, {}));
+      const { datedPeriod, chronologyOfEntries } = await import('../../tools/read/log-period.js');
+      const period = datedPeriod(await chronologyOfEntries(log.reader, {}));
       const statistics = await logStatistics(nodeFs, log, {
         ...options,
         period,

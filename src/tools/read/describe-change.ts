@@ -17,7 +17,7 @@ import {
 } from '../decoding/routine-changes.js';
 import type { OriginalChange } from '../sources/change-origins.js';
 import type { RevisionSpan } from '../sources/source.js';
-import { narrowed, type TimeBounds, type Timeline } from '../sources/time/timeline.js';
+import { type Chronology, narrowed, type TimeBounds } from '../sources/time/chronology.js';
 import { type ChangeFacts, changeFacts } from './change-facts.js';
 import { changedFields, type FieldDifference, fieldText, structureOf } from './changed-fields.js';
 
@@ -82,7 +82,7 @@ export interface ChangeSummary {
 }
 
 export interface DescribeOptions {
-  readonly timeline?: Timeline | undefined;
+  readonly chronology?: Chronology | undefined;
   readonly decoding?: DecodeOptions | undefined;
 }
 
@@ -102,13 +102,15 @@ export function decodedSides(change: OriginalChange, decoding: DecodeOptions = {
 
 export function describeChange(
   change: OriginalChange,
-  { timeline, decoding }: DescribeOptions,
+  { chronology, decoding }: DescribeOptions,
   { before, after }: Sides = decodedSides(change, decoding),
 ): ChangeSummary {
   const { isDelete, keyValue, previous, origin, gap } = change;
   const { key, modRevision: revision, version } = keyValue;
   const bounds =
-    gap && isDelete ? timeline?.certainBoundsOf(gap.from, gap.to) : timeline?.boundsOf(revision);
+    gap && isDelete
+      ? chronology?.certainBoundsOf(gap.from, gap.to)
+      : chronology?.boundsOf(revision);
   const time = narrowed(bounds ?? { notBefore: undefined, notAfter: undefined }, change.time);
   const isNew = gap ? keyValue.createRevision >= gap.from : version === 1;
   const isUpdate = !isDelete && previous !== undefined;
@@ -117,7 +119,7 @@ export function describeChange(
   const { routine, differences } =
     before || after
       ? compareObjects(key, { before, after })
-      : comparePlainValues(change, time, timeline);
+      : comparePlainValues(change, time, chronology);
   const isRestored = (writer?.millis ?? Infinity) < (time.notBefore ?? 0) - RESTORED_MILLIS;
   return {
     revision,
@@ -162,14 +164,14 @@ function compareObjects(key: Buffer, { before, after }: Sides): Comparison {
 function comparePlainValues(
   { isDelete, keyValue, previous }: OriginalChange,
   time: TimeBounds,
-  timeline: Timeline | undefined,
+  chronology: Chronology | undefined,
 ): Comparison {
   const routine = routineOfKey(keyValue.key);
   if (isDelete || previous === undefined) return { routine, differences: [] };
   const differences = valueDifferences(previous, keyValue);
   if (routine !== undefined) return { routine, differences };
   if (differences.length === 0) return { routine: 'puts of the same value', differences };
-  const isBeat = isHeartbeat(previous, keyValue, time, timeline);
+  const isBeat = isHeartbeat(previous, keyValue, time, chronology);
   return { routine: isBeat ? HEARTBEATS : undefined, differences };
 }
 
@@ -184,12 +186,12 @@ function isHeartbeat(
   before: KeyValue,
   after: KeyValue,
   time: TimeBounds,
-  timeline: Timeline | undefined,
+  chronology: Chronology | undefined,
 ): boolean {
   const isLeased = before.lease !== 0n && after.lease === before.lease;
   if (before.lease !== after.lease || (!isLeased && after.version < MIN_BEATING_VERSIONS))
     return false;
-  const earlier = timeline?.boundsOf(before.modRevision).notBefore ?? 0;
+  const earlier = chronology?.boundsOf(before.modRevision).notBefore ?? 0;
   const changesOften =
     after.version >= OFTEN.versions ||
     (after.version >= MIN_BEATING_VERSIONS &&

@@ -7,9 +7,9 @@ import { hasLog, isExtensible, isJoined } from '../sources/abilities.js';
 import { reachBack } from '../sources/gaps.js';
 import type { KeySource, RevisionSpan } from '../sources/source.js';
 import { boundsText } from '../sources/time/choose-revision.js';
+import type { Chronology } from '../sources/time/chronology.js';
 import type { Moment } from '../sources/time/moment.js';
 import { type TimeOptions, TimeReport } from '../sources/time/time-report.js';
-import type { Timeline } from '../sources/time/timeline.js';
 
 /** The times between which changes are listed. Both ends may be open. */
 export interface HistoryPeriod extends TimeOptions {
@@ -18,7 +18,7 @@ export interface HistoryPeriod extends TimeOptions {
 }
 
 interface PeriodRevisions extends RevisionSpan {
-  readonly timeline: Timeline;
+  readonly chronology: Chronology;
   /**
    * Set if compacted revisions of the period are to be listed too, from this one on. Their changes
    * are gone, but each key still has its last put, which is listed if it lies in the period.
@@ -40,7 +40,7 @@ export async function revisionsOf(
   if (since === undefined) await reachBack(source, limits.from);
   const listed = { since: since?.millis, until: until?.millis };
   const times = await TimeReport.of(source, { ...period, listed }, since, until);
-  const { timeline } = times.chooser;
+  const { chronology } = times.chooser;
   const { compacted } = await source.revisions();
   times.tellNotes();
   const isCompacted = (moment: Moment): boolean => times.chooser.around(moment).high < compacted;
@@ -48,9 +48,9 @@ export async function revisionsOf(
   // throws, which tells the user from which time on the source can be read.
   if (until && isCompacted(until)) times.state(until);
   const after = since && (isCompacted(since) ? 1 : times.around(since, '--since').low);
-  const last = until ? times.around(until, '--until').high : timeline.current;
+  const last = until ? times.around(until, '--until').high : chronology.current;
   if (after !== undefined && after < compacted) {
-    const when = boundsText(timeline.boundsOf(compacted));
+    const when = boundsText(chronology.boundsOf(compacted));
     const gone = `the changes up to revision ${compacted}, made ${when}, are compacted`;
     onNotice?.(`Warning: ${gone}; ${whereOlderChangesAre(source)}`);
   }
@@ -60,7 +60,7 @@ export async function revisionsOf(
   // no write is known to be that old, `high` is used, the last one that may have been.
   const start = since && isExtensible(source) ? times.chooser.around(since) : undefined;
   return {
-    timeline,
+    chronology,
     keptFrom: start && (start.low > 1 ? start.low : start.high) + 1,
     from: Math.max(limits.from, after === undefined ? 0 : after + 1),
     to: Math.min(limits.to ?? last, last),

@@ -9,7 +9,7 @@ import { reachBack, spanText } from '../sources/gaps.js';
 import type { Restore } from '../sources/lineage.js';
 import { restoresIn, timelineFlags } from '../sources/restores.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
-import type { Timeline } from '../sources/time/timeline.js';
+import type { Chronology } from '../sources/time/chronology.js';
 import { type HistoryOptions, HistoryReader } from './history.js';
 import type { HistoryPeriod } from './history-period.js';
 import type { ObjectHistory } from './object-history.js';
@@ -35,7 +35,7 @@ interface HistoryQuestionOptions extends HistoryOptions {
 export interface HistoryBatch {
   readonly changes: readonly OriginalChange[];
   /** Set if a period was asked for. */
-  readonly timeline: Timeline | undefined;
+  readonly chronology: Chronology | undefined;
 }
 
 export interface HistorySummary
@@ -61,11 +61,11 @@ export function historyQuestion(
   return {
     scope,
     async *answer([source], report) {
-      const { timeline, ...span } = period
+      const { chronology, ...span } = period
         ? await (await import('./history-period.js')).revisionsOf(period, source, { from, to })
-        : { from, to, timeline: undefined };
+        : { from, to, chronology: undefined };
       const reader = new HistoryReader(options);
-      for await (const changes of reader.changes(source, span)) yield { changes, timeline };
+      for await (const changes of reader.changes(source, span)) yield { changes, chronology };
       for (const text of await lostChanges(source, reader, span.from))
         report({ kind: 'lost-changes', text });
       const { count, revision, compacted, gaps, objects } = reader;

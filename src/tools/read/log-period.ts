@@ -3,8 +3,8 @@ import type { EntryLog } from '../../storage/offline/merged-log.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import { loggedTimes } from '../sources/logged-times.js';
 import { RevisionChooser } from '../sources/time/choose-revision.js';
+import { Chronology } from '../sources/time/chronology.js';
 import type { Moment } from '../sources/time/moment.js';
-import { Timeline } from '../sources/time/timeline.js';
 
 /** The indexes of log entries; both ends are included. */
 interface Indexes {
@@ -32,8 +32,8 @@ export async function entriesOfPeriod(
   { from, to }: Indexes,
   { since, until, decoding, onNotice }: PeriodOptions,
 ): Promise<Indexes> {
-  const timeline = await timelineOfEntries(reader, decoding);
-  const chooser = new RevisionChooser('the log', timeline, 0, 'log position');
+  const chronology = await chronologyOfEntries(reader, decoding);
+  const chooser = new RevisionChooser('the log', chronology, 0, 'log position');
   const [start, end] = [since, until].map((moment) => moment && chooser.around(moment));
   for (const note of chooser.notes) onNotice(`Warning: ${note}`);
   for (const estimate of new Set([start?.estimate, end?.estimate])) {
@@ -42,11 +42,11 @@ export async function entriesOfPeriod(
   return { from: Math.max(from, start ? start.low + 1 : 0), to: Math.min(to, end?.high ?? to) };
 }
 
-/** Returns when the requests of a WAL were sent. The positions on this timeline are their indexes. */
-export async function timelineOfEntries(
+/** Returns when the requests of a WAL were sent. Their indexes take the place of revisions. */
+export async function chronologyOfEntries(
   reader: EntryLog,
   decoding: DecodeOptions,
-): Promise<Timeline> {
+): Promise<Chronology> {
   const positionOf = ({ index }: { readonly index: number }) => index;
   const [requests, leases] = await loggedTimes(reader, {
     positionOf,
@@ -63,7 +63,7 @@ export async function timelineOfEntries(
     spans: leases.spans.filter(({ last }) => last < firstExact),
   };
   const evidence = [requests, earlier].filter((each) => each !== undefined);
-  return new Timeline(evidence, reader.outline.lastIndex);
+  return new Chronology(evidence, reader.outline.lastIndex);
 }
 
 /** The first and the last entry whose times are known. */
@@ -72,11 +72,11 @@ interface DatedPeriod extends Indexes {
   readonly endMillis: number;
 }
 
-/** Returns undefined if the timeline has no times. */
-export function datedPeriod(timeline: Timeline): DatedPeriod | undefined {
-  const lowerBound = (index: number) => timeline.certainBoundsOf(index, index).notBefore;
-  const from = timeline.revisionsAt(0).high + 1;
-  const [startMillis, endMillis] = [lowerBound(from), lowerBound(timeline.current)];
+/** Returns undefined if the chronology has no times. */
+export function datedPeriod(chronology: Chronology): DatedPeriod | undefined {
+  const lowerBound = (index: number) => chronology.certainBoundsOf(index, index).notBefore;
+  const from = chronology.revisionsAt(0).high + 1;
+  const [startMillis, endMillis] = [lowerBound(from), lowerBound(chronology.current)];
   if (startMillis === undefined || endMillis === undefined) return undefined;
-  return { from, to: timeline.revisionsAt(endMillis - 1).high + 1, startMillis, endMillis };
+  return { from, to: chronology.revisionsAt(endMillis - 1).high + 1, startMillis, endMillis };
 }

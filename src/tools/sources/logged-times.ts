@@ -13,7 +13,7 @@ import { timeOf } from './logged-writes.js';
 
 /*
  * Finds evidence in a member's files for when its revisions or log entries were made;
- * `time/timeline.ts` combines it. The entries of a write-ahead log have no timestamps, but:
+ * `time/chronology.ts` combines it. The entries of a write-ahead log have no timestamps, but:
  * - An etcdkit member records the times of revisions in a file of its data directory.
  * - The id of a request consists of the member, a time in ms and a counter. etcdkit takes that time
  *   from the clock for each request. etcd reads the clock only at its start and then counts on, so
@@ -54,7 +54,7 @@ export async function recordedTimes(fs: Fs, dataDirectory: string): Promise<Time
 }
 
 export interface LoggedTimesOptions {
-  /** Returns the position of an entry on the timeline: the revision that it made, or its index. */
+  /** Returns an entry's position in the chronology: the revision that it made, or its index. */
   readonly positionOf: (entry: LogEntry) => number | undefined;
   /**
    * Whether the caller wants to know when requests were sent. Otherwise it wants to know when they

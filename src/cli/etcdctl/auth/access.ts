@@ -47,7 +47,7 @@ export type Reason =
   | 'elsewhere';
 
 /** Whether a user may read or write a range, and why. */
-export interface Verdict {
+export interface AccessDecision {
   readonly allowed: boolean;
   readonly reason: Reason;
   /** The permissions that the reason refers to. */
@@ -55,7 +55,7 @@ export interface Verdict {
 }
 
 /** The verdict for a user with the role root, whose permissions need not be looked at. */
-export const MAY_EVERYTHING: Verdict = { allowed: true, reason: 'root', rules: [] };
+export const MAY_EVERYTHING: AccessDecision = { allowed: true, reason: 'root', rules: [] };
 
 /** The keys that a permission covers, together with that permission. */
 interface RuleRange extends KeyRange {
@@ -66,7 +66,7 @@ interface RuleRange extends KeyRange {
  * Decides whether the roles allow an access, by the rules that etcd applies when authentication is
  * enabled.
  */
-export function judge(roles: RolePermissions, access: Access, wanted: KeyRange): Verdict {
+export function judge(roles: RolePermissions, access: Access, wanted: KeyRange): AccessDecision {
   if (roles.length === 0) return refused('no-roles', []);
   const all = roles.flatMap(({ role, permissions }) =>
     permissions.map((permission) => ruleRange({ role, permission })),
@@ -90,7 +90,7 @@ function allows({ permission: { permType } }: Rule, access: Access): boolean {
   return permType !== (access === 'read' ? Permission_Type.WRITE : Permission_Type.READ);
 }
 
-function refused(reason: Reason, ranges: readonly RuleRange[]): Verdict {
+function refused(reason: Reason, ranges: readonly RuleRange[]): AccessDecision {
   return { allowed: false, reason, rules: rulesOf(ranges) };
 }
 

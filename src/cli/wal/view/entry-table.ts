@@ -3,8 +3,8 @@ import { shownText } from '../../../base/shown-key.js';
 import type { DescribedWrite } from '../../../tools/read/wal-view/describe-write.js';
 import { isClusterEvent } from '../../../tools/read/wal-view/member-survey.js';
 import type { DescribedEntry, WalView } from '../../../tools/read/wal-view/wal-view.js';
+import { isExact, type TimeBounds } from '../../../tools/sources/time/chronology.js';
 import { timeText } from '../../../tools/sources/time/moment.js';
-import { isExact, type TimeBounds } from '../../../tools/sources/time/timeline.js';
 import { fillLines } from '../../frame/catalog/wrap.js';
 import type { Terminal } from '../../frame/terminal/terminal.js';
 import { clipped, textWidth } from '../../output/text-width.js';
@@ -51,7 +51,7 @@ export class EntryTable {
   #day = '';
 
   constructor({ parts }: WalView, { terminal, listsFields, isLive = false }: TableOptions) {
-    const { entries, survey, outcomes, timeline } = parts;
+    const { entries, survey, outcomes, chronology } = parts;
     this.#members = { self: entries.outline.identity.memberId, names: survey.names };
     this.#colours = coloursFor(terminal.outIsTerminal, terminal.environment);
     this.#listsFields = listsFields;
@@ -60,7 +60,7 @@ export class EntryTable {
     this.#widths = {
       line: lineWidth(terminal),
       index: widthOf('INDEX', entries.outline.lastIndex),
-      time: isLive || timeline.evidence.length > 0 ? TIME_WIDTH : 0,
+      time: isLive || chronology.evidence.length > 0 ? TIME_WIDTH : 0,
       revision: this.#knowsOutcomes ? widthOf('REVISION', outcomes.revisions.last.low) : 0,
     };
   }

@@ -64,7 +64,7 @@ function isTail(parts: Parts): boolean {
 }
 
 function timeSentence(parts: Parts): string {
-  const period = datedPeriod(parts.timeline);
+  const period = datedPeriod(parts.chronology);
   if (period === undefined) return '';
   if (isTail(parts)) return `The last known time is ${timeText(period.endMillis)}.`;
   return `Known times: ${timeText(period.startMillis)} to ${timeText(period.endMillis)}.`;

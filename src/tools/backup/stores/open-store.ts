@@ -1,6 +1,7 @@
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { decodeText, TextError } from '../../../base/decode-text.js';
+import { listText } from '../../../base/list-text.js';
 import { isErrno } from '../../../base/platform/errno.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { readBytes } from '../../../base/platform/files/whole-file.js';
@@ -63,8 +64,7 @@ export async function openStore(
     return open(location, { ...options, ca: await trustedAuthorities(cloud, options) });
   }
   if (isUrl(location)) {
-    const forms = CLOUDS.map(urlFormOf);
-    const known = `${forms.slice(0, -1).join(', ')} or ${forms.at(-1)}`;
+    const known = listText(CLOUDS.map(urlFormOf), 'or');
     const message = `backups are kept in a directory or at ${known}, not at ${shownLocation(location)}`;
     throw new StoreLocationError(message);
   }

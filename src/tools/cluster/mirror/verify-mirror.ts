@@ -28,7 +28,7 @@ export interface ComparedRevisions {
 /** How a key of the destination differs from the source. */
 export type MismatchKind = 'missing' | 'extra' | 'value' | 'lease';
 
-export interface Verdict {
+export interface MirrorComparison {
   readonly counts: Readonly<Record<MismatchKind | 'equal', number>>;
   /** Number of the source's keys that have a lease. */
   readonly leased: number;
@@ -43,7 +43,7 @@ export async function verifyMirror(
   sides: Sides,
   revisions: ComparedRevisions,
   report: (kind: MismatchKind, key: Buffer) => Promise<void>,
-): Promise<Verdict> {
+): Promise<MirrorComparison> {
   const counts = { equal: 0, missing: 0, extra: 0, value: 0, lease: 0 };
   let leased = 0;
   const pairs = mirroredPairs(sides, revisions.source, revisions.destination);

@@ -8,7 +8,7 @@ import { SIGNAL_IDS, SIGNALS, type SignalId, type Values, valuesBy } from '../se
 import { Span } from '../series/span.js';
 import type { Scene, Witness } from './causes/scene.js';
 import { unsyncedSince } from './causes/scene.js';
-import { groupBy } from './digest/timeline.js';
+import { groupBy } from './digest/time-slots.js';
 
 const PLOTTED_POINTS = 60;
 /** The usual suspects. That they have not changed is worth saying. */

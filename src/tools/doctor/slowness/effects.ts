@@ -8,7 +8,7 @@ import type { Tally } from '../slowness-facts.js';
 import type { Scene, Witness } from './causes/scene.js';
 import { clockText, durationText, gapsText, many, namesText, shapeText } from './causes/wording.js';
 import { byCost, longestRequestIn, measureOf, merged, requestsIn } from './digest/tally.js';
-import { groupBy } from './digest/timeline.js';
+import { groupBy } from './digest/time-slots.js';
 import { slowReadsOf } from './evidence/probes.js';
 
 const MAX_NAMED_VICTIMS = 3;

@@ -7,7 +7,7 @@ import type { MetricsHistory } from '../series/series.js';
 import { stalledFsyncsIn } from '../series/signals.js';
 import { intervalsOf, type Span } from '../series/span.js';
 import { BRIEF, RESTART_MILLIS, STALL_MILLIS } from './digest/severity.js';
-import { groupBy } from './digest/timeline.js';
+import { groupBy } from './digest/time-slots.js';
 import { slowSecondsIn } from './evidence/symptoms.js';
 import type { Track } from './evidence/tracks.js';
 

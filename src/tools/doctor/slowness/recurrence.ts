@@ -2,7 +2,7 @@
 
 import type { Incident } from '../incident.js';
 import { clockText, many } from './causes/wording.js';
-import { groupBy } from './digest/timeline.js';
+import { groupBy } from './digest/time-slots.js';
 
 const MINUTE = 60_000;
 /** Among many incidents at random times, a few fit any schedule. */

@@ -19,7 +19,7 @@ import {
   shapeText,
   valueText,
 } from './causes/wording.js';
-import { groupBy } from './digest/timeline.js';
+import { groupBy } from './digest/time-slots.js';
 import { tracksOf } from './evidence/tracks.js';
 import { findingsOf, incidentsOf } from './incidents.js';
 import { measuredPeriodOf } from './lanes.js';

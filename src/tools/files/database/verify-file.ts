@@ -59,7 +59,7 @@ export type FileCheck<Details = unknown> =
   | { readonly isSound: true; readonly kind: Database['kind']; readonly checked: CheckedDatabase }
   | ({ readonly isSound: false; readonly damage: DamageSite } & Details);
 
-export type Verdict = FileCheck<{ readonly salvage: Salvage }>;
+export type VerifiedFile = FileCheck<{ readonly salvage: Salvage }>;
 
 export type VerifyProgress = (read: number, total: number) => void;
 
@@ -70,7 +70,7 @@ export async function verifyFile(
   fs: Fs,
   path: string,
   onProgress?: VerifyProgress,
-): Promise<Verdict> {
+): Promise<VerifiedFile> {
   return withReadableParts(fs, path, await checkFile(fs, path, onProgress));
 }
 
@@ -133,7 +133,11 @@ function damageOf(error: unknown, pageBytes: number): DamageSite | undefined {
 }
 
 /** Determines what can be read in a damaged file. */
-export async function withReadableParts(fs: Fs, path: string, check: FileCheck): Promise<Verdict> {
+export async function withReadableParts(
+  fs: Fs,
+  path: string,
+  check: FileCheck,
+): Promise<VerifiedFile> {
   if (check.isSound) return check;
   const scanned = await scan(fs, path);
   const buckets: ReadableBucket[] = [];

@@ -1,7 +1,7 @@
 import { shownText } from '../../../base/shown-key.js';
 import { type Encryption, encryptionOf, keyText } from '../../decoding/encrypted-value.js';
 import { prefixRange } from '../../sources/source.js';
-import type { Verdict } from './harm-check.js';
+import type { HarmAssessment } from './harm-check.js';
 import type { Registry } from './registry.js';
 import type { StoredObject } from './stored-object.js';
 
@@ -35,14 +35,14 @@ export class EncryptionCheck {
   readonly #past: Registry;
   readonly #now: Registry;
   /** By directory and encryption key, because the verdict is the same for all such objects. */
-  readonly #verdicts = new Map<string, Verdict>();
+  readonly #verdicts = new Map<string, HarmAssessment>();
 
   constructor(past: Registry, now: Registry) {
     this.#past = past;
     this.#now = now;
   }
 
-  async judge(object: StoredObject): Promise<Verdict> {
+  async judge(object: StoredObject): Promise<HarmAssessment> {
     const encryption = encryptionOf(object.keyValue.value);
     const id = JSON.stringify([object.directory, encryption]);
     const verdict =
@@ -53,7 +53,7 @@ export class EncryptionCheck {
   }
 
   /** Warns if the value is not encrypted but all its neighbours are. */
-  async #judgePlain(object: StoredObject): Promise<Verdict> {
+  async #judgePlain(object: StoredObject): Promise<HarmAssessment> {
     const range = prefixRange(this.#now.keyOf(`${object.directory}/`));
     const [first] = (await this.#now.source.page({ range, limit: 1 })).keyValues;
     if (first === undefined || encryptionOf(first.value) === undefined) return {};
@@ -64,7 +64,7 @@ export class EncryptionCheck {
     return { warning: `${fact}; ${riskOf('the provider identity', object)}` };
   }
 
-  async #judgeKey(object: StoredObject, encryption: Encryption): Promise<Verdict> {
+  async #judgeKey(object: StoredObject, encryption: Encryption): Promise<HarmAssessment> {
     const usage = await this.#keyUsage(object, encryption);
     if (usage === 'same-key') return {};
     const { namesakes, hasOthers, lacking } = usage;

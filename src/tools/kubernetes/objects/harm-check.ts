@@ -22,7 +22,7 @@ import {
 } from './stored-object.js';
 
 /** Why an object must not be written, or what a user should know if it is. */
-export interface Verdict {
+export interface HarmAssessment {
   readonly refusal?: string;
   readonly warning?: string;
   /** Why the restore is incomplete although the object is written. */
@@ -72,7 +72,7 @@ export class HarmCheck {
    * Returns all verdicts on writing one object. An empty verdict means that a check found nothing.
    * @param displaced the UIDs of all objects that the plan replaces with others
    */
-  async judge(object: StoredObject, displaced: ReadonlySet<string>): Promise<Verdict[]> {
+  async judge(object: StoredObject, displaced: ReadonlySet<string>): Promise<HarmAssessment[]> {
     const verdicts = [await this.#judgeVersion(object), await this.#judgeDefinition(object)];
     const current = await this.#state.currentAt(object.path);
     if (current === undefined) return verdicts;
@@ -101,7 +101,7 @@ export class HarmCheck {
     object: StoredObject,
     current: StoredObject,
     orphans: readonly Dependent[],
-  ): Verdict {
+  ): HarmAssessment {
     // These kinds are overwritten and never deleted first. Their deletion would destroy what the
     // restored object takes over, such as the contents of a namespace or the data of a volume.
     if (isContainer(object) || [CLAIMS, VOLUMES, NODES, PODS].includes(object.directory)) {
@@ -132,7 +132,7 @@ export class HarmCheck {
    * Checks a custom resource against its CustomResourceDefinition. One object with a version, kind
    * or scope that the definition lacks breaks every list of its kind.
    */
-  async #judgeVersion(object: StoredObject): Promise<Verdict> {
+  async #judgeVersion(object: StoredObject): Promise<HarmAssessment> {
     const { past, plannedAt, currentAt } = this.#state;
     const path = containersOf(object).find((one) => one.startsWith(DEFINITIONS_DIRECTORY));
     if (path === undefined) return {};
@@ -167,7 +167,7 @@ export class HarmCheck {
    * The reverse of {@link #judgeVersion}: checks that a restored CustomResourceDefinition covers
    * the custom resources that the cluster has now.
    */
-  async #judgeDefinition(definition: StoredObject): Promise<Verdict> {
+  async #judgeDefinition(definition: StoredObject): Promise<HarmAssessment> {
     if (definition.definition === undefined) return {};
     const [plural, ...group] = definition.name.split('.');
     for await (const object of this.#state.now.list(`${group.join('.')}/${plural}`)) {
@@ -184,7 +184,7 @@ export class HarmCheck {
    * Judges the removal of a PersistentVolumeClaim of the cluster. Kubernetes then releases the
    * claim's volume, and erases it unless its reclaim policy is Retain.
    */
-  async #judgeRelease(claim: StoredObject): Promise<Verdict> {
+  async #judgeRelease(claim: StoredObject): Promise<HarmAssessment> {
     const path = claim.references.find((one) => one.startsWith(`${VOLUMES}/`));
     if (claim.hiddenBy !== undefined) {
       const fact = `${shownObject(claim)} is not decrypted, and replacing it may erase its volume`;
@@ -208,7 +208,7 @@ export class HarmCheck {
   }
 
   /** Judges overwriting a PersistentVolume, which must not take it from a claim that stays. */
-  async #judgeVolume(volume: StoredObject, current: StoredObject): Promise<Verdict> {
+  async #judgeVolume(volume: StoredObject, current: StoredObject): Promise<HarmAssessment> {
     const { currentAt, plannedAt } = this.#state;
     const isSame = isSameObject(volume, current);
     const claim = current.holder === undefined ? undefined : await currentAt(current.holder);

@@ -3,7 +3,7 @@ import { shownText } from '../../../base/shown-key.js';
 import { recordedRelease } from '../../decoding/content-match.js';
 import { textAt } from '../../decoding/object-fields.js';
 import { keyPages, prefixRange } from '../../sources/source.js';
-import type { PlannedState, Verdict } from './harm-check.js';
+import type { HarmAssessment, PlannedState } from './harm-check.js';
 import { contentOf, type StoredObject } from './stored-object.js';
 
 /** A Secret or ConfigMap in which Helm stores one revision of a release. */
@@ -33,7 +33,7 @@ export class ReleaseCheck {
   }
 
   /** Judges the write of a record, or the overwrite of an object that belongs to a release. */
-  async judge(object: StoredObject): Promise<Verdict> {
+  async judge(object: StoredObject): Promise<HarmAssessment> {
     const { now, plannedAt, currentAt } = this.#state;
     const record = recordedRelease(object.keyValue.key);
     const exists = (await currentAt(object.path)) !== undefined;

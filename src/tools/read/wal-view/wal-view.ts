@@ -11,9 +11,9 @@ import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { type LeaseEnd, LeaseEnds } from '../../replay/outcomes/lease-ends.js';
 import { MemberLog, type MemberLogOptions } from '../../replay/outcomes/member-log.js';
-import type { TimeBounds, Timeline } from '../../sources/time/timeline.js';
+import type { Chronology, TimeBounds } from '../../sources/time/chronology.js';
 import { type WrittenKeys, writtenKeysOf } from '../../wal/written-keys.js';
-import { timelineOfEntries } from '../log-period.js';
+import { chronologyOfEntries } from '../log-period.js';
 import { type DescribedWrite, describeWrite } from './describe-write.js';
 import { EarlierValues } from './earlier-values.js';
 import { MemberSurvey } from './member-survey.js';
@@ -61,7 +61,7 @@ interface Parts {
   readonly survey: MemberSurvey;
   readonly outcomes: LogOutcomes;
   /** Its positions are the indexes of entries. */
-  readonly timeline: Timeline;
+  readonly chronology: Chronology;
 }
 
 /**
@@ -127,8 +127,8 @@ export class WalView {
     const outcomes = await (entries === log.reader
       ? log.outcomes()
       : LogOutcomes.find(fs, entries, log.facts));
-    const timeline = await timelineOfEntries(entries, decoding);
-    return new WalView(fs, { log, files, entries, survey, outcomes, timeline }, decoding);
+    const chronology = await chronologyOfEntries(entries, decoding);
+    return new WalView(fs, { log, files, entries, survey, outcomes, chronology }, decoding);
   }
 
   /**
@@ -139,7 +139,7 @@ export class WalView {
     choice: EntryChoice,
     take: (entry: DescribedEntry) => void | Promise<void>,
   ): Promise<string[]> {
-    const { entries, outcomes, timeline } = this.parts;
+    const { entries, outcomes, chronology } = this.parts;
     const { from = 0, to, withReplaced, isWanted } = choice;
     const leases = await LeaseEnds.open(this.#fs, entries, outcomes);
     let next = 0;
@@ -156,10 +156,10 @@ export class WalView {
       };
       if (entry.index < from || isWanted?.(entry) === false) return void remember();
       const status = outcomes.isCommitted(entry) ? 'committed' : entry.status;
-      // The timeline has the time of the entry that took this index in the end.
+      // The chronology has the time of the entry that took this index in the end.
       const time = isReplaced
         ? { notBefore: undefined, notAfter: undefined }
-        : timeline.boundsOf(entry.index);
+        : chronology.boundsOf(entry.index);
       const ending =
         logged.kind === 'leaseRevoke' ? leases.of(entry, logged.request.ID) : undefined;
       return Promise.resolve(ending)

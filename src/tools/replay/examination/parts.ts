@@ -1,7 +1,11 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { snapDirectoryOf } from '../../../storage/offline/log-directory.js';
 import { databasePath } from '../../files/database/database.js';
-import { type Verdict, verifyFile, withReadableParts } from '../../files/database/verify-file.js';
+import {
+  type VerifiedFile,
+  verifyFile,
+  withReadableParts,
+} from '../../files/database/verify-file.js';
 import { inspectLog, type LogVerdict } from '../../wal/verify-log.js';
 import type { Progress } from './examine-database.js';
 import { examineMember } from './examine-member.js';
@@ -64,7 +68,7 @@ export async function examineDatabaseAt(
   fs: Fs,
   path: string,
   onProgress?: Progress,
-): Promise<PartVerdict<Verdict> & { readonly file: string }> {
+): Promise<PartVerdict<VerifiedFile> & { readonly file: string }> {
   const examination = (await isStoppedMember(fs, path))
     ? await examineMember(fs, { dataDirectory: path }, onProgress)
     : undefined;

@@ -24,7 +24,7 @@ import {
   type SourceRange,
   type SourceRevisions,
 } from '../source.js';
-import { Timeline } from '../time/timeline.js';
+import { Chronology } from '../time/chronology.js';
 import type { WantedKeys } from './block-index.js';
 import { type Block, ChainRows, type Changes, type StoreAccess } from './chain-rows.js';
 import { withMissingKeyHint } from './missing-key.js';
@@ -402,8 +402,8 @@ async function clockOf(
   { receipts }: Changes,
 ): Promise<(revision: number) => TimeBounds | undefined> {
   if (block.segments.length === 0) {
-    const timeline = new Timeline([await rows.leaseTimes()], block.to);
-    return (revision) => timeline.boundsOf(revision);
+    const chronology = new Chronology([await rows.leaseTimes()], block.to);
+    return (revision) => chronology.boundsOf(revision);
   }
   let at = 0;
   return (revision) => {

@@ -187,12 +187,12 @@ class StoredTimes {
 
 /**
  * Keeps only the times of a file that lie close to a wanted time. A large file has tens of
- * thousands, and building a timeline of them all would take longer than the rest of the question.
+ * thousands, and building a chronology of them all would take longer than the rest of the question.
  * The other revisions are still dated by the file's name, like those of the files that are not
  * read.
  */
 function spansNear(spans: TimeSpan[], millis: number): TimeSpan[] {
-  // If the clock was set back, the timeline must see all times to notice it.
+  // If the clock was set back, the chronology must see all times to notice it.
   const isAscending = spans.every((span, at) => span.notAfter >= (spans[at - 1]?.notAfter ?? 0));
   if (!isAscending) return spans;
   const lastBefore = spans.findLastIndex(({ notAfter }) => notAfter < millis);

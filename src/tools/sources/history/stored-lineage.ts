@@ -12,8 +12,8 @@ import {
 import type { Shortfall } from '../completeness.js';
 import type { Restore } from '../lineage.js';
 import type { TimesRequest } from '../source.js';
+import { Chronology } from '../time/chronology.js';
 import { timeText } from '../time/moment.js';
-import { Timeline } from '../time/timeline.js';
 import {
   type Extent,
   type ExtentGroup,
@@ -101,7 +101,7 @@ export class StoredLineage implements ExtentGroup, GrowingLineage {
       const end = endOf(timeline);
       const evidence: TimeEvidence[] = [];
       for await (const each of group.times({ moments: [millis] })) evidence.push(each);
-      const wasAhead = new Timeline(evidence, end.end.revision).revisionsAt(millis).low > last;
+      const wasAhead = new Chronology(evidence, end.end.revision).revisionsAt(millis).low > last;
       const wasElsewhere = restore.timeline > restore.parent + 1 && millis > end.untilMillis;
       if (!wasAhead && !wasElsewhere) continue;
       const message = `the state of ${timeText(millis)} is not on timeline ${this.number}: a restore has gone back to revision ${last}`;

@@ -4,13 +4,13 @@ import { EXACT_MILLIS } from '../../../base/time-span.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { isExtensible, isJoined } from '../abilities.js';
 import type { KeySource, TimesRequest } from '../source.js';
+import { type Chronology, isExact, type TimeBounds } from './chronology.js';
 import { type Moment, timeText } from './moment.js';
-import { readTimeline } from './read-timeline.js';
-import { isExact, type TimeBounds, type Timeline } from './timeline.js';
+import { readChronology } from './read-chronology.js';
 
 /*
  * Turns a time that the user has named (`--time`, `--since`, `--until`) into a revision. The times
- * of revisions are often only estimates (see `timeline.ts`), so the answer is a range of revisions.
+ * of revisions are often only estimates (`chronology.ts`), so the answer is a range of revisions.
  * A listing can include the whole range. A command that reads or restores one state needs a single
  * revision, and is refused if the estimate is too rough.
  */
@@ -45,7 +45,7 @@ export function boundsText(bounds: TimeBounds): string {
 
 /** Finds the revisions of the times that a user names, in one source. */
 export class RevisionChooser {
-  readonly timeline: Timeline;
+  readonly chronology: Chronology;
   /** What the user should know about the clocks. Each choice of a revision may add a note. */
   readonly notes = new Set<string>();
   readonly #name: string;
@@ -56,17 +56,17 @@ export class RevisionChooser {
 
   /**
    * @param compacted the oldest revision that can be read
-   * @param unit the word for a revision in messages. A timeline of a log's entries uses "log
+   * @param unit the word for a revision in messages. A chronology of a log's entries uses "log
    *   position".
    */
-  constructor(name: string, timeline: Timeline, compacted: number, unit = 'revision') {
+  constructor(name: string, chronology: Chronology, compacted: number, unit = 'revision') {
     this.#unit = unit;
-    this.timeline = timeline;
+    this.chronology = chronology;
     this.#name = name;
     this.#compacted = compacted;
-    const skew = timeline.clockOffsetMillis;
+    const skew = chronology.clockOffsetMillis;
     this.#skewMillis = Math.abs(skew) > MAX_SKEW_MILLIS ? skew : 0;
-    for (const note of timeline.notes) this.notes.add(note);
+    for (const note of chronology.notes) this.notes.add(note);
     if (this.#skewMillis === 0) return;
     const how = `${Math.round(Math.abs(skew) / 1000)} s ${skew > 0 ? 'ahead of' : 'behind'}`;
     this.notes.add(`the clock of ${name} is ${how} this machine's; times are by that clock`);
@@ -83,22 +83,22 @@ export class RevisionChooser {
     ...moments: readonly (Moment | undefined)[]
   ): Promise<RevisionChooser> {
     const request = { ...how, moments: moments.flatMap((moment) => moment?.millis ?? []) };
-    let timeline = await readTimeline(source, request);
+    let chronology = await readChronology(source, request);
     let revisions = await source.revisions();
     if (request.moments.length > 0 && isExtensible(source)) {
       const before = revisions;
       const restoreCount = (): number => (isJoined(source) ? source.restores().length : 0);
       const restoresBefore = restoreCount();
-      await source.extend(timeline.revisionsAt(Math.min(...request.moments)).low);
+      await source.extend(chronology.revisionsAt(Math.min(...request.moments)).low);
       revisions = await source.revisions();
       const hasMore =
         revisions.compacted < before.compacted ||
         !isDeepStrictEqual(revisions.gaps, before.gaps) ||
         restoreCount() > restoresBefore;
-      if (hasMore) timeline = await readTimeline(source, request);
+      if (hasMore) chronology = await readChronology(source, request);
     }
     const { compacted } = revisions;
-    return new RevisionChooser(source.name, timeline, compacted);
+    return new RevisionChooser(source.name, chronology, compacted);
   }
 
   /**
@@ -106,7 +106,7 @@ export class RevisionChooser {
    * @throws ToolError if the source has no times, or the time is in the future
    */
   around(moment: Moment): RevisionChoice {
-    const { timeline } = this;
+    const { chronology } = this;
     // An age such as "10m" is counted back from the present time on the cluster's clock.
     const millis = moment.millis + (moment.ageMillis === undefined ? 0 : this.#skewMillis);
     const now = nodeClock.wallMillis() + this.#skewMillis;
@@ -115,17 +115,17 @@ export class RevisionChooser {
         hint: `it is now ${timeText(now)}; for another day, include the date`,
       });
     }
-    const found = timeline.revisionsAt(millis);
+    const found = chronology.revisionsAt(millis);
     // Revision 1 is the empty store, which is older than any time.
     const low = Math.max(found.low, Math.min(1, found.high));
     const { high } = found;
-    if (low < high && timeline.evidence.length === 0) throw this.#noTimesError();
-    if (timeline.hasContradictedTime(low + 1)) this.notes.add(this.#clockSetBackText());
+    if (low < high && chronology.evidence.length === 0) throw this.#noTimesError();
+    if (chronology.hasContradictedTime(low + 1)) this.notes.add(this.#clockSetBackText());
     if (low >= high) return { millis, low, high, estimate: undefined };
     const which =
       low + 1 === high ? `${this.#unit} ${high} was` : `${this.#unit}s ${low + 1} to ${high} were`;
-    const made = `${which} made ${boundsText(timeline.certainBoundsOf(low + 1, high))}`;
-    const estimate = `${made}, by ${timeline.evidence.join(' and ')}`;
+    const made = `${which} made ${boundsText(chronology.certainBoundsOf(low + 1, high))}`;
+    const estimate = `${made}, by ${chronology.evidence.join(' and ')}`;
     return { millis, low, high, estimate };
   }
 
@@ -139,35 +139,35 @@ export class RevisionChooser {
     const { millis, low, high, estimate } = choice;
     const [compacted, time] = [this.#compacted, timeText(millis)];
     if (low < compacted) {
-      const { notAfter } = this.timeline.boundsOf(compacted);
+      const { notAfter } = this.chronology.boundsOf(compacted);
       const from = notAfter && `, and times from ${timeText(notAfter + 999)} on can be read`;
       throw new ToolError('failed', `${this.#name}: the keys of ${time} are compacted`, {
         hint: `the oldest revision is ${compacted}${from ?? ''}; a backup or the member's data directory may have older ones`,
       });
     }
     const hint = '"etcdkit history --fields" lists the changes; name a revision instead of a time';
-    const { notBefore = 0, notAfter = Number.POSITIVE_INFINITY } = this.timeline.certainBoundsOf(
+    const { notBefore = 0, notAfter = Number.POSITIVE_INFINITY } = this.chronology.certainBoundsOf(
       low + 1,
       high,
     );
     // The newest revisions of a source often have no upper bound, because nothing was recorded
     // after them. So if the range reaches the last revision, only the distance to its lower bound
     // counts as the error.
-    const end = high === this.timeline.current ? millis : notAfter;
+    const end = high === this.chronology.current ? millis : notAfter;
     const errorMillis = Math.max(millis - notBefore, end - millis);
     if (low >= high || errorMillis <= MAX_ESTIMATE_ERROR_MILLIS) return choice;
-    const message = this.timeline.hasContradictedTime(low + 1, high)
+    const message = this.chronology.hasContradictedTime(low + 1, high)
       ? `${time} is ambiguous: ${this.#clockSetBackText()}; it may mean any ${this.#unit} from ${low} to ${high}`
       : `${this.#name}: the revision of ${time} is not known: ${estimate}`;
     throw new ToolError('failed', message, { hint });
   }
 
   #clockSetBackText(): string {
-    return `the clock was set back before ${this.#unit} ${this.timeline.setBackAt}, so the times before or after it are wrong`;
+    return `the clock was set back before ${this.#unit} ${this.chronology.setBackAt}, so the times before or after it are wrong`;
   }
 
   #noTimesError(): ToolError {
-    const reasons = this.timeline.notes.map((note) => `: ${note}`).join('');
+    const reasons = this.chronology.notes.map((note) => `: ${note}`).join('');
     return new ToolError('failed', `${this.#name} has no times for its ${this.#unit}s${reasons}`, {
       hint: 'etcd keeps none; "etcdkit backup follow" records them from then on, as does a member that runs etcdkit. Name its backups with --from, or once with "etcdkit context set --backups". "etcdkit history --fields" lists the changes by revision',
     });

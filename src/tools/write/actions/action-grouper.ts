@@ -9,7 +9,7 @@ import type { ChangeSummary, DescribeOptions } from '../../read/describe-change.
 import type { OriginalChange } from '../../sources/change-origins.js';
 import { restoresIn } from '../../sources/restores.js';
 import type { KeySource } from '../../sources/source.js';
-import { isExact, narrowed } from '../../sources/time/timeline.js';
+import { isExact, narrowed } from '../../sources/time/chronology.js';
 import { type Action, type ActionChange, Writers } from './action.js';
 import { type ObservedChange, observe } from './observed-change.js';
 

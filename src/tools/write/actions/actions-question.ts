@@ -4,7 +4,7 @@ import { addTo } from '../../kubernetes/objects/object-set.js';
 import { type HistorySummary, historyQuestion } from '../../read/history-question.js';
 import type { Question } from '../../read/read.js';
 import { findRestores } from '../../sources/restores.js';
-import type { Timeline } from '../../sources/time/timeline.js';
+import type { Chronology } from '../../sources/time/chronology.js';
 import { type Action, type ActionChange, firstRevisionOf, Writers } from './action.js';
 import { ActionGrouper } from './action-grouper.js';
 import { type Standing, standingOf } from './taken-back.js';
@@ -54,8 +54,8 @@ export function actionsQuestion(options: ActionsOptions): Question<ListedAction,
       const [source] = sources;
       const batches = history.answer(sources, report);
       let next = await batches.next();
-      const timeline: Timeline | undefined = next.done ? undefined : next.value.timeline;
-      const grouper = new ActionGrouper({ source, decoding, timeline });
+      const chronology: Chronology | undefined = next.done ? undefined : next.value.chronology;
+      const grouper = new ActionGrouper({ source, decoding, chronology });
       let knowsRestores = false;
       for (; !next.done; next = await batches.next()) {
         const [first] = next.value.changes;
@@ -66,7 +66,7 @@ export function actionsQuestion(options: ActionsOptions): Question<ListedAction,
         await grouper.see(next.value.changes);
       }
       const parts = grouper.actions.slice(-limit);
-      const actions = (await completed(parts, { source, decoding, timeline })).slice(-limit);
+      const actions = (await completed(parts, { source, decoding, chronology })).slice(-limit);
       const { compacted } = await source.revisions();
       const leased = actions.filter(({ writer }) => writer === Writers.leaseHolder);
       const compared = new Set(

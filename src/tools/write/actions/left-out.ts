@@ -40,7 +40,7 @@ export interface LeftOut {
   readonly uncheckedBefore: number;
 }
 
-interface History extends Pick<ActionSearch, 'source' | 'timeline' | 'until'> {
+interface History extends Pick<ActionSearch, 'source' | 'chronology' | 'until'> {
   /** The cluster that is written to. */
   readonly cluster: KeySource;
   readonly decoding: DecodeOptions;

@@ -7,7 +7,7 @@ import {
   type SourceRange,
   type SourceRevisions,
 } from '../../sources/source.js';
-import { narrowed } from '../../sources/time/timeline.js';
+import { narrowed } from '../../sources/time/chronology.js';
 import { type Action, firstRevisionOf, lastRevisionOf } from './action.js';
 import { ActionGrouper, type GroupingOptions, PAUSE_MILLIS } from './action-grouper.js';
 import { WindowReader } from './window-reader.js';
@@ -210,7 +210,10 @@ class Reading {
   #hasPause(earlier: number, later: number): boolean {
     const timeOf = (revision: number) =>
       narrowed(
-        this.#search.timeline?.boundsOf(revision) ?? { notBefore: undefined, notAfter: undefined },
+        this.#search.chronology?.boundsOf(revision) ?? {
+          notBefore: undefined,
+          notAfter: undefined,
+        },
         this.#reader.storedTime(revision),
       );
     const pause = (timeOf(later).notBefore ?? 0) - (timeOf(earlier).notAfter ?? Infinity);

@@ -9,7 +9,7 @@ import { loggedSeries } from './logged-series.js';
 import { MemberEvents } from './member-events.js';
 import { clientOf, MemberRequests } from './member-requests.js';
 import { measureOf, requestsIn } from './tally.js';
-import { Timeline } from './timeline.js';
+import { TimeSlots } from './time-slots.js';
 
 /** The resolution of charts. */
 const COLUMNS = 120;
@@ -28,7 +28,7 @@ type LineKind = 'slow apply' | 'trace' | 'call' | 'other';
 export class SlownessCollector {
   readonly #since: number;
   readonly #until: number;
-  readonly #timeline = new Timeline();
+  readonly #timeSlots = new TimeSlots();
   readonly #members = new Map<MemberLog, Member>();
 
   constructor({ since = 0, until = Number.POSITIVE_INFINITY }: TimeRange = {}) {
@@ -64,7 +64,7 @@ export class SlownessCollector {
     }
     const times = members.flatMap(([log]) => [log.firstTime ?? [], log.lastTime ?? []].flat());
     if (times.length === 0) return undefined;
-    const { slots } = this.#timeline;
+    const { slots } = this.#timeSlots;
     const first = Math.min(...times, slots[0]?.tally.start ?? Number.POSITIVE_INFINITY);
     const start = Math.max(first, this.#since);
     const end = Math.min(Math.max(...times), this.#until);
@@ -133,7 +133,9 @@ export class SlownessCollector {
     const known = this.#members.get(log);
     if (known !== undefined) return known;
     const at = this.#members.size;
-    const requests = new MemberRequests((time, millis) => this.#timeline.tallyAt(at, time, millis));
+    const requests = new MemberRequests((time, millis) =>
+      this.#timeSlots.tallyAt(at, time, millis),
+    );
     const member = { requests, events: new MemberEvents(at) };
     this.#members.set(log, member);
     return member;

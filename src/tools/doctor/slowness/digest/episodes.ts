@@ -1,4 +1,4 @@
-/** Cuts the timeline into episodes, and leaves out what a healthy but busy member logs too. */
+/** Joins the slots into episodes, and leaves out what a healthy but busy member logs too. */
 
 import { median } from '../../series/numbers.js';
 import { CHRONIC, runsOf, spanOf, withPeaksApart } from '../../series/runs.js';
@@ -11,7 +11,7 @@ import {
   withoutRestarts,
 } from './severity.js';
 import { longestRequestIn, measureOf } from './tally.js';
-import { isNotable, type Slot } from './timeline.js';
+import { isNotable, type Slot } from './time-slots.js';
 
 /** Slots that are not notable belong to an episode if they are this close. */
 const EDGE_MILLIS = 5000;

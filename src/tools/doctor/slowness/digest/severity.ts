@@ -5,7 +5,7 @@
 
 import type { MemberEvent, RequestShape, Tally } from '../../slowness-facts.js';
 import { longestRequestIn, measureOf, merged, requestsIn } from './tally.js';
-import { groupBy, type Slot } from './timeline.js';
+import { groupBy, type Slot } from './time-slots.js';
 
 /** The default election timeout. etcd logs an fsync from this duration on. */
 export const STALL_MILLIS = 1000;

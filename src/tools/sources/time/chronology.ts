@@ -48,7 +48,7 @@ interface Bound {
 }
 
 /** Says when a revision was made, and which revision was current at a time. */
-export class Timeline {
+export class Chronology {
   /** The names of the evidence that has times, for messages. Empty if the source has no times. */
   readonly evidence: readonly string[];
   /** What the user should know about the clocks, one sentence each. */

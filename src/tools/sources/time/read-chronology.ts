@@ -1,6 +1,6 @@
 import type { TimeEvidence, TimeSpan } from '../../../base/time-span.js';
 import type { KeySource, TimesRequest } from '../source.js';
-import { isExact, Timeline } from './timeline.js';
+import { Chronology, isExact } from './chronology.js';
 
 /**
  * Finds out when the revisions of a source were made. etcd stores no such times, so they come from
@@ -9,24 +9,24 @@ import { isExact, Timeline } from './timeline.js';
  * read only while some revision lacks an exact time, and it is used only where it agrees with what
  * is known already.
  */
-export async function readTimeline(
+export async function readChronology(
   source: KeySource,
   request: TimesRequest = {},
-): Promise<Timeline> {
+): Promise<Chronology> {
   const revisions = await source.revisions();
   const { current, compacted } = revisions;
   const used: TimeEvidence[] = [];
-  let timeline = new Timeline(used, current);
+  let chronology = new Chronology(used, current);
   for await (const evidence of source.times(revisions, request)) {
-    const known = timeline;
+    const known = chronology;
     const addsDetail = ({ first, last, notBefore, notAfter }: TimeSpan): boolean => {
       const [start, end] = [known.boundsOf(first), known.boundsOf(last)];
       if (isExact(start) && isExact(end)) return false;
       return notBefore <= (start.notAfter ?? notBefore) && notAfter >= (end.notBefore ?? 0);
     };
     used.push({ ...evidence, spans: evidence.spans.filter(addsDetail) });
-    timeline = new Timeline(used, current);
-    if (timeline.isExactAfter(Math.max(1, compacted))) break;
+    chronology = new Chronology(used, current);
+    if (chronology.isExactAfter(Math.max(1, compacted))) break;
   }
-  return timeline;
+  return chronology;
 }

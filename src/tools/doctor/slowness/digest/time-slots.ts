@@ -30,7 +30,7 @@ export function isNotable(slot: MemberTally): boolean {
   );
 }
 
-export class Timeline {
+export class TimeSlots {
   #closed: MemberTally[] = [];
   /** The slot that each member is filling. */
   readonly #open = new Map<number, MemberTally & { readonly opened: number }>();

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { TimeSpan } from '../../../../src/base/time-span.js';
 import { LeaseClocks } from '../../../../src/tools/decoding/lease-clocks.js';
 import { boundsText, RevisionChooser } from '../../../../src/tools/sources/time/choose-revision.js';
-import { Timeline } from '../../../../src/tools/sources/time/timeline.js';
+import { Chronology } from '../../../../src/tools/sources/time/chronology.js';
 import { seededRandom } from '../../../support/seeded-random.js';
 
 const START = Date.parse('2026-01-31T12:00:00Z');
@@ -47,15 +47,15 @@ describe("Kubernetes' Leases", () => {
       for (let seed = 1; seed <= 5; seed++) {
         const clocks = new LeaseClocks();
         const truth = simulate(seed, [...good, { name: 'node-2', interval: 10_000, skew }], clocks);
-        const timeline = new Timeline([clocks.evidence()], truth.length - 1);
+        const chronology = new Chronology([clocks.evidence()], truth.length - 1);
         const wrong = 'the clock of node-2 contradicts others, so its Lease is not used';
-        expect(timeline.notes).toEqual(skew === 0 ? [] : [wrong]);
+        expect(chronology.notes).toEqual(skew === 0 ? [] : [wrong]);
         for (const [revision, at] of [...truth.entries()].slice(2)) {
-          const { notBefore = -Infinity, notAfter = Infinity } = timeline.boundsOf(revision);
+          const { notBefore = -Infinity, notAfter = Infinity } = chronology.boundsOf(revision);
           expect(notBefore <= at && at <= notAfter).toBe(true);
           if (Math.abs(at - START - 150_000) < 120_000)
             expect(notAfter - notBefore).toBeLessThan(18_000);
-          const { low, high } = timeline.revisionsAt(at);
+          const { low, high } = chronology.revisionsAt(at);
           const current = truth.findLastIndex((other) => other <= at);
           expect(low <= current && current <= high).toBe(true);
         }
@@ -67,7 +67,7 @@ describe("Kubernetes' Leases", () => {
     const clocks = new LeaseClocks();
     const behind = { name: 'behind', interval: 2000, skew: -60_000 };
     const last = simulate(1, [behind, { name: 'right', interval: 2000 }], clocks).length - 1;
-    const chooser = new RevisionChooser('a.db', new Timeline([clocks.evidence()], last), 0);
+    const chooser = new RevisionChooser('a.db', new Chronology([clocks.evidence()], last), 0);
     expect(() => chooser.around({ millis: START })).toThrow(/a.db has no times.*contradicts/);
     expect(clocks.evidence(START + 305_000).notes).toEqual([expect.stringContaining('behind')]);
   });
@@ -81,8 +81,10 @@ describe('a time', () => {
     notAfter: START + to * 1000,
   });
   const stateAt = (seconds: number, spans: TimeSpan[], compacted = 0) => {
-    const timeline = new Timeline([{ name: 'a record', spans }], spans.at(-1)?.last ?? 1);
-    return new RevisionChooser('db', timeline, compacted).state({ millis: START + seconds * 1000 });
+    const chronology = new Chronology([{ name: 'a record', spans }], spans.at(-1)?.last ?? 1);
+    return new RevisionChooser('db', chronology, compacted).state({
+      millis: START + seconds * 1000,
+    });
   };
   const SPANS = [span(2, 4, 0), span(5, 9, 10, 20), span(10, 20, 30, 3600), span(21, 21, 4000)];
 
@@ -127,9 +129,9 @@ describe('a time', () => {
   });
 
   it('stays as it was recorded, and is marked if another contradicts it', () => {
-    const timeline = new Timeline([{ name: 'a record', spans: ONCE_BEHIND }], 8);
+    const chronology = new Chronology([{ name: 'a record', spans: ONCE_BEHIND }], 8);
     for (const { first, notBefore, notAfter } of ONCE_BEHIND) {
-      const bounds = timeline.boundsOf(first);
+      const bounds = chronology.boundsOf(first);
       expect(bounds).toMatchObject({ notBefore, notAfter });
       expect(boundsText(bounds).endsWith('(doubtful)')).toBe(first >= 4 && first <= 6);
     }
@@ -143,9 +145,9 @@ describe('a time', () => {
       const from = 1 + random.integer(20);
       const to = from + random.integer(8);
       const spans = truth.map((at, n) => span(n + 2, n + 2, n >= from && n <= to ? at + off : at));
-      const timeline = new Timeline([{ name: 'a record', spans }], truth.length + 1);
+      const chronology = new Chronology([{ name: 'a record', spans }], truth.length + 1);
       for (const [index, at] of truth.entries()) {
-        const { low, high } = timeline.revisionsAt(START + (at + 1) * 1000);
+        const { low, high } = chronology.revisionsAt(START + (at + 1) * 1000);
         expect(low).toBeLessThanOrEqual(index + 2);
         expect(high).toBeGreaterThanOrEqual(index + 2);
       }
