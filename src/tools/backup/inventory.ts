@@ -117,6 +117,22 @@ export function withManifestFields(
   return inventoryOf(amended, files, nowMillis, lost);
 }
 
+/** Whether the files show that a timeline may have had later states than can be restored. */
+export function hasLostEnd(
+  { entries, chains, orphans }: Inventory,
+  timeline: StoreTimeline,
+): boolean {
+  const endOf = (some: readonly Chain[]): number | undefined => furthestOf(some)?.end.revision;
+  const last = timeline.chains.at(-1) as Chain;
+  if (endOf(restorableChains(timeline)) !== endOf(timeline.chains) || last.cutOff) return true;
+  const next = chains[chains.indexOf(last) + 1]?.manifest.name;
+  const follows = (name: string): boolean => last.manifest.name < name && (!next || name < next);
+  return (
+    entries.some(({ name, manifest }) => manifest instanceof Error && follows(name)) ||
+    orphans.some(({ backup }) => follows(backup))
+  );
+}
+
 /**
  * Returns the last segment that is newer than the end of a chain, but whose own full backup is
  * lost. Such a segment shows that the cluster had later states than the chain can restore.

@@ -1,13 +1,20 @@
 import { isInFuture } from './backup-order.js';
 import type { Inventory } from './inventory.js';
-import { isoText, lengthText } from './period.js';
-import { type Chain, furthestOf } from './segments/chain.js';
+import { hasLostEnd } from './inventory.js';
+import { DAY, isoText, lengthText } from './period.js';
+import type { Chain } from './segments/chain.js';
 import { gapText, type Span } from './spans.js';
 import { clustersOf } from './timelines/clusters.js';
 import { looksReset } from './timelines/reset.js';
-import { type StoreTimeline, timelineWith } from './timelines.js';
+import { recordedBranch, type StoreTimeline, timelineWith } from './timelines.js';
 
 /* Finds how far back a store has every state that its cluster had, also through restores. */
+
+/**
+ * The longest time without backups around a restore that a window accepts: the interval of a daily
+ * backup, and a day for the repair. Nothing tells whether the cluster was down, or only its backup.
+ */
+const MAX_PAUSE_MILLIS = 2 * DAY;
 
 /** What `backup verify --window` and `--max-age` require of a store. */
 export interface WindowDemand {
@@ -36,13 +43,11 @@ export function windowProblems(
       `the newest state is ${lengthText(age)} old, more than ${lengthText(maxAgeMillis)}`,
     );
   }
-  const [oldest = newest] = spansWithin(unbrokenSpans(inventory), windowMillis, nowMillis);
-  const { fromMillis } = oldest;
+  const { spans: unbroken, limit } = unbrokenSpans(inventory);
+  const [{ fromMillis } = newest] = spansWithin(unbroken, windowMillis, nowMillis);
   if (windowMillis > 0 && fromMillis > nowMillis - windowMillis) {
-    const before = spans[spans.indexOf(oldest) - 1];
-    const why = before === undefined ? 'there is no earlier backup' : gapText(before, oldest);
     const length = lengthText(Math.max(0, nowMillis - fromMillis));
-    problems.push(`the states go back ${length}, not ${lengthText(windowMillis)}: ${why}`);
+    problems.push(`the states go back ${length}, not ${lengthText(windowMillis)}: ${limit}`);
   }
   return problems;
 }
@@ -59,46 +64,71 @@ export function spansWithin(
 }
 
 /**
- * Returns a span, after the earlier ones from which only restores separate it. The dropped states of
- * an abandoned timeline count too, because `--time` restores them.
+ * Returns a span, after the earlier ones from which only restores separate it, and the `limit` that
+ * keeps them from going further back. The dropped states of an abandoned timeline count too, because
+ * `--time` restores them.
  * @param newest default: the newest of the store
  */
-export function unbrokenSpans(inventory: Inventory, newest?: Span): Span[] {
-  const { timelines } = inventory;
+export function unbrokenSpans(
+  inventory: Inventory,
+  newest?: Span,
+): { readonly spans: Span[]; readonly limit: string } {
   const spans = spansAcrossRestores(inventory, newest);
-  const last = spans.at(-1);
-  // A cluster that has come back empty stays an alarm until it is restored.
-  if (last && looksReset(timelines, timelineOf(last, timelines))) return [last];
-  const first = spans.findLastIndex((span) => !beginsAtRestore(span, timelines));
-  return spans.slice(Math.max(0, first));
+  for (let at = spans.length - 1; at > 0; at--) {
+    const limit = restoreGap(inventory, spans[at - 1] as Span, spans[at] as Span);
+    if (limit !== undefined) return { spans: spans.slice(at), limit };
+  }
+  const [oldest] = spans;
+  const before = oldest && inventory.spans[inventory.spans.indexOf(oldest) - 1];
+  return { spans, limit: before ? gapText(before, oldest) : 'there is no earlier backup' };
 }
 
-/** Like {@link unbrokenSpans}, whether or not the first states after each restore are stored. */
+/** Returns the last spans of a cluster, back to the latest gap within one of its timelines. */
 export function spansAcrossRestores(
-  { chains, timelines, spans }: Inventory,
+  { chains, spans }: Inventory,
   newest: Span | undefined = spans.at(-1),
 ): Span[] {
   if (newest === undefined) return [];
-  const own = timelineOf(newest, timelines);
-  const cluster = new Set(clustersOf(chains).find((each) => each.includes(own.chains[0] as Chain)));
-  const earlier = timelines
-    .slice(0, timelines.indexOf(own))
-    .filter((timeline) => cluster.has(timeline.chains[0] as Chain));
-  const found: [Span, ...Span[]] = [newest];
-  for (const timeline of earlier.reverse()) {
-    const hasGap = spans.find((span) => span.timeline === found[0].timeline) !== found[0];
-    const end = furthestOf(timeline.chains)?.end.revision;
-    const last = spans.find((span) => span.timeline === timeline.number && span.toRevision === end);
-    if (hasGap || last === undefined) break;
-    found.unshift(last);
+  const isIn = (cluster: readonly Chain[], span: Span): boolean =>
+    cluster.some(({ manifest }) => manifest === span.chains[0]?.manifest);
+  const cluster = clustersOf(chains).find((each) => isIn(each, newest)) ?? [];
+  const found = [newest];
+  for (const span of spans.slice(0, spans.indexOf(newest)).reverse()) {
+    if (span.timeline === found[0]?.timeline) break;
+    if (isIn(cluster, span)) found.unshift(span);
   }
   return found;
 }
 
-/** Whether a span is known to have every state since the restore that began its timeline. */
-function beginsAtRestore(span: Span, timelines: readonly StoreTimeline[]): boolean {
-  const { branch, bumped_to = 0 } = (timelineOf(span, timelines).chains[0] as Chain).manifest;
-  return span.fromRevision <= Math.max(branch?.revision ?? 0, bumped_to) + 1;
+/** Says which states may be missing between the spans on both sides of a restore. */
+function restoreGap(inventory: Inventory, before: Span, after: Span): string | undefined {
+  const { timelines, spans } = inventory;
+  const timeline = timelineOf(after, timelines);
+  // This alarm lasts until the cluster is restored, and the empty one is then just a part of its past.
+  if (timeline === timelines.at(-1) && looksReset(timelines, timeline))
+    return 'the cluster may have come back empty';
+  for (let number = before.timeline + 1; number < after.timeline; number++)
+    if (!spans.some((span) => span.timeline === number)) return `timeline ${number} is missing`;
+  const { branch } = (timeline.chains[0] as Chain).manifest;
+  const lacksParent = branch !== undefined && recordedBranch(timelines, timeline) === undefined;
+  if (lacksParent || hasLostEnd(inventory, timelineOf(before, timelines)))
+    return `the last backup before timeline ${after.timeline} is damaged or missing`;
+  if (after.fromRevision > lastInheritedRevision(timelines, timeline) + 1)
+    return `states around the restore that began timeline ${after.timeline} may be missing`;
+  const pause = after.fromMillis - before.untilMillis;
+  if (pause <= MAX_PAUSE_MILLIS) return undefined;
+  return `nothing was backed up for ${lengthText(pause)} before timeline ${after.timeline} began`;
+}
+
+/** Returns the revision up to which earlier timelines are known to have a timeline's states, or 0. */
+function lastInheritedRevision(
+  timelines: readonly StoreTimeline[],
+  timeline: StoreTimeline,
+): number {
+  const branch = recordedBranch(timelines, timeline);
+  if (branch === undefined) return 0;
+  // If the branch point is only a lower bound, the restored state may be in no backup.
+  return branch.isExact ? (branch.bumpedTo ?? branch.revision) : branch.revision;
 }
 
 function timelineOf({ chains }: Span, timelines: readonly StoreTimeline[]): StoreTimeline {

@@ -1,19 +1,19 @@
 /** A good restore ends the alarms. They go on while states are missing, or the data is lost. */
 
-import { readFile, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { DAY } from '../../../src/tools/backup/period.js';
 import { jsonLines, Site } from './site.js';
 
-const WINDOW = 'backup verify STORE --window=14d';
+const WINDOW = 'backup verify STORE --window=12h';
 
-/** Returns a site whose only backup, at revision 5, was made 20 days ago. */
-async function oldSite(isEncrypted = false) {
+/** Returns a site whose only backup, at revision 5, was made some days ago. */
+async function oldSite(isEncrypted = false, days = 1) {
   const site = await Site.start(isEncrypted);
   for (const key of ['/a', '/b', '/c', '/dropped']) await site.member.put(key, 'x');
-  const clock = vi.spyOn(nodeClock, 'wallMillis').mockImplementation(() => Date.now() - 20 * DAY);
+  const clock = vi.spyOn(nodeClock, 'wallMillis').mockImplementation(() => Date.now() - days * DAY);
   onTestFinished(() => clock.mockRestore());
   const old = JSON.parse((await site.backUp('-w=json')).stdout);
   clock.mockRestore();
@@ -23,6 +23,20 @@ async function oldSite(isEncrypted = false) {
 async function writeAndBackUp(site: Site): Promise<void> {
   for (const key of ['/d', '/e']) await site.member.put(key, 'x');
   await site.backUp();
+}
+
+async function expectUnmetWindow(site: Site, reason: string): Promise<void> {
+  const stdout = expect.stringMatching(`window: not met: .*${reason}`);
+  expect(await site.run(WINDOW)).toMatchObject({ stdout, exitCode: 1 });
+}
+
+async function newBackup(site: Site): Promise<string> {
+  await site.member.put('/new', site.newPath());
+  return JSON.parse((await site.backUp('-w=json')).stdout).name;
+}
+
+async function removeBackup({ store }: Site, name: string): Promise<void> {
+  for (const file of await readdir(store)) if (file.startsWith(name)) await rm(join(store, file));
 }
 
 async function warningsOf(site: Site): Promise<string[]> {
@@ -58,8 +72,7 @@ describe.each([
     await site.restore(flags);
     await writeAndBackUp(site);
     await writeFile(join(site.store, old.file.name), Buffer.alloc(old.file.bytes));
-    const stdout = expect.stringContaining('window: not met');
-    expect(await site.run(WINDOW)).toMatchObject({ stdout, exitCode: 1 });
+    await expectUnmetWindow(site, 'no earlier backup');
   });
 
   it('the window is not met if the first states after it were compacted', async () => {
@@ -68,8 +81,7 @@ describe.each([
     for (const value of ['1', '2']) await site.member.put('/a', value);
     await site.member.client.kv.compact({ revision: await site.revision(), physical: true });
     await site.backUp();
-    const stdout = expect.stringContaining('window: not met');
-    expect(await site.run(WINDOW)).toMatchObject({ stdout, exitCode: 1 });
+    await expectUnmetWindow(site, 'states around the restore');
   });
 
   it('no command points at the abandoned data once it is verified', async () => {
@@ -80,6 +92,80 @@ describe.each([
     await site.succeed('backup verify STORE');
     expect(await warningsOf(site)).toEqual([]);
   });
+});
+
+describe('a restore does not hide from the window', () => {
+  it('a damaged manifest, nor is a branch point recorded without it', async () => {
+    const { site } = await oldSite();
+    const path = join(site.store, `${await newBackup(site)}.json`);
+    await site.restore('--for=kubernetes');
+    await site.backUp();
+    const manifest = await readFile(path);
+    await writeFile(path, 'x');
+    await expectUnmetWindow(site, 'before timeline 2 is damaged or missing');
+    await writeFile(path, manifest);
+    await site.succeed(WINDOW);
+    expect((await site.succeed(`backup list ${site.store}`)).stderr).toContain('at revision 6\n');
+  });
+
+  it('that the last backup before it was removed', async () => {
+    const { site } = await oldSite();
+    const name = await newBackup(site);
+    await site.restore('--rev=4');
+    await site.backUp();
+    await site.succeed(WINDOW);
+    await removeBackup(site, name);
+    await expectUnmetWindow(site, 'before timeline 2 is damaged or missing');
+  });
+
+  it('that a whole timeline was removed', async () => {
+    const { site } = await oldSite();
+    await site.restore('--for=kubernetes');
+    const name = await newBackup(site);
+    await site.restore('--timeline=1 --for=kubernetes');
+    await site.backUp();
+    await site.succeed(WINDOW);
+    await removeBackup(site, name);
+    await expectUnmetWindow(site, 'timeline 2 is missing');
+  });
+
+  it('that the restored state is newer than all backups', async () => {
+    const { site } = await oldSite();
+    for (const value of ['1', '2']) await site.member.put('/a', value);
+    const path = site.newPath();
+    await site.member.save(path);
+    await site.restoreSnapshot(path, '--bump-revision=1000000000 --mark-compacted');
+    await site.backUp();
+    await expectUnmetWindow(site, 'states around the restore');
+  });
+
+  it('that backups had stopped long before', async () => {
+    const { site } = await oldSite(false, 3);
+    await site.restore('--for=kubernetes');
+    await site.backUp();
+    await expectUnmetWindow(site, 'nothing was backed up for 3d');
+  });
+});
+
+it('a verification ends the warnings also if the branch point is compacted', async () => {
+  const { site } = await oldSite();
+  for (let left = 9; left > 0; left--) await site.member.put(`/dropped/${left}`, 'x');
+  await site.backUp();
+  await site.restore('--rev=4');
+  await site.member.put('/a', 'y');
+  await site.member.client.kv.compact({ revision: 5, physical: true });
+  await site.backUp();
+  await site.succeed('backup verify STORE');
+  expect(await warningsOf(site)).toEqual([]);
+});
+
+it('a restore names a file of each cluster, if an earlier id comes back empty', async () => {
+  const { site } = await oldSite();
+  await site.restore('--initial-cluster-token=new');
+  const good = await newBackup(site);
+  await site.replaceBy();
+  const empty = await newBackup(site);
+  expect((await site.restore('')).stderr).toMatch(new RegExp(`${good}.*\n.*${empty}`));
 });
 
 it('without a verification, the warnings end with the second backup', async () => {
@@ -94,7 +180,7 @@ it('the alarms of a cluster that came back empty last until it is restored', asy
   const { site, old } = await oldSite();
   await site.replaceBy();
   for (let left = 3; left > 0; left--) await writeAndBackUp(site);
-  expect((await site.run(WINDOW)).stdout).toContain('window: not met');
+  await expectUnmetWindow(site, 'come back empty');
   for (const line of ['get /d --from=STORE', `backup list ${site.store}`])
     expect((await site.succeed(line)).stderr, line).toContain(old.file.name);
   await site.restore('--timeline=1 --rev=4');

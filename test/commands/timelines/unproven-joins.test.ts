@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { jsonLines, Site } from './site.js';
 
-const UNPROVEN = /^Warning: the history is joined without proof: .* dropped revision 4,/m;
+const UNPROVEN = /^Warning: cannot confirm that the later history continues from revision 4\./m;
 
 /** Revision 4 is stored, and is the last one. */
 async function backedUp(isEncrypted: boolean): Promise<Site> {

@@ -197,7 +197,7 @@ export async function* checkBackups(
     }
     const bytes = last.manifest instanceof Error ? undefined : last.manifest?.file.bytes;
     const isSound = states.size === 1 && states.has('sound') && reset === undefined;
-    await record(isSound, bytes, after && restorablePeriod(unbrokenSpans(after)));
+    await record(isSound, bytes, after && restorablePeriod(unbrokenSpans(after).spans));
   } catch (error) {
     await record(false).catch((refusal: unknown) => {
       options.onNotice?.(`the metrics are not written: ${errorMessage(refusal)}`);
@@ -239,7 +239,11 @@ async function checkWindow(
   unread: ReadonlySet<string>,
   options: CheckOptions,
 ): Promise<WindowCheck> {
-  const spans = spansWithin(unbrokenSpans(inventory), demand.windowMillis, inventory.nowMillis);
+  const spans = spansWithin(
+    unbrokenSpans(inventory).spans,
+    demand.windowMillis,
+    inventory.nowMillis,
+  );
   const problems = windowProblems(inventory, demand);
   const needed = neededChains(await withoutOtherKeys(store, inventory, options), demand);
   let state: WindowCheck['state'] = 'sound';

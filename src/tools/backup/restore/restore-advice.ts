@@ -216,7 +216,7 @@ export function requireOneCluster(
   { chains, spans }: Inventory,
   { revision, timeMillis }: RecoveryTarget,
 ): void {
-  const clusters = clustersOf(chains).map((cluster) => cluster.map(clusterIdOf));
+  const clusters = clustersOf(chains);
   if (clusters.length < 2) return;
   const choiceIn = (some: readonly Chain[]): string | undefined => {
     if (revision !== undefined) return fileWord(store, plansFor(some, revision)[0]);
@@ -226,12 +226,12 @@ export function requireOneCluster(
     );
     return fileWord(store, covering?.chain);
   };
-  const lines = clusters.flatMap((ids) =>
+  const lines = clusters.flatMap((cluster) =>
     spans
-      .filter((span) => ids.includes(span.chains[0]?.manifest.clusterId ?? ''))
+      .filter((span) => cluster.some(({ manifest }) => manifest === span.chains[0]?.manifest))
       .flatMap((span) => choiceIn(span.chains) ?? [])
       .slice(-1)
-      .map((choice) => `for the cluster ${ids.at(-1)}: ${choice}`),
+      .map((choice) => `for the cluster ${clusterIdOf(cluster.at(-1) as Chain)}: ${choice}`),
   );
   const message = `${location} has backups of ${clusters.length} clusters: name the file to restore`;
   throw new ToolError('invalid-argument', message, { hint: lines.join('\n') || undefined });

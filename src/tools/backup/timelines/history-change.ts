@@ -84,8 +84,11 @@ export function alarmingChanges(chains: readonly Chain[]): HistoryChange[] {
 
 /** Leaves out the changes up to the last accepted reset, or the last verified restore of some keys. */
 function sinceRecovery(changes: readonly HistoryChange[]): HistoryChange[] {
-  const isRecovery = ({ after: { begun_by, keys } }: HistoryChange): boolean =>
-    begun_by === 'accepted-reset' || (begun_by === 'restore' && keys > 0);
+  const isRecovery = ({ kind, after: { begun_by, keys } }: HistoryChange): boolean => {
+    // Without a branch point, a new cluster id may also be a stray cluster.
+    const isRestore = begun_by === 'restore' || (begun_by === 'other' && kind === 'went-back');
+    return begun_by === 'accepted-reset' || (isRestore && keys > 0);
+  };
   return changes.slice(changes.findLastIndex(isRecovery) + 1);
 }
 

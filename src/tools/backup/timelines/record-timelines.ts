@@ -1,9 +1,15 @@
 import { amendManifest } from '../catalog.js';
-import { type Inventory, withManifestFields } from '../inventory.js';
+import { hasLostEnd, type Inventory, withManifestFields } from '../inventory.js';
 import { type Manifest, ManifestError } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
+import { furthestOf } from '../segments/chain.js';
 import { StoreError } from '../store.js';
-import { earlierTimelines, recordedBranch, type StoreTimeline } from '../timelines.js';
+import {
+  earlierTimelines,
+  recordedBranch,
+  restorableChains,
+  type StoreTimeline,
+} from '../timelines.js';
 import { Ancestry } from './ancestry.js';
 import { finishComparisons } from './continuity.js';
 import { findReset, judgeStart, type Reset } from './reset.js';
@@ -49,7 +55,8 @@ export async function recordTimelines(
   const reset = await findReset(ancestry);
   const starts = new Map<string, Partial<Manifest>>();
   for (const timeline of all ? timelines : timelines.slice(-1)) {
-    const fields = timeline === reset?.emptied ? undefined : await newFields(ancestry, timeline);
+    const fields =
+      timeline === reset?.emptied ? undefined : await newFields(inventory, ancestry, timeline);
     if (fields !== undefined) starts.set(firstBackupOf(timeline), fields);
   }
   for (const [name, fields] of starts) await tryAmending(name, fields);
@@ -68,6 +75,7 @@ export async function recordTimelines(
 
 /** Returns what the first manifest of a timeline does not say yet about its start. */
 async function newFields(
+  inventory: Inventory,
   ancestry: Ancestry,
   timeline: StoreTimeline,
 ): Promise<Partial<Manifest> | undefined> {
@@ -80,6 +88,9 @@ async function newFields(
   if (problem !== undefined || (await judgeStart(ancestry, timeline)).isReset) return undefined;
   if (branch === undefined) return { begun_by: 'other' };
   const { parent, revision, isExact, bumpedTo } = branch;
+  // The timelines may share more than can be read now, and a recorded branch point is final.
+  const end = furthestOf(restorableChains(parent))?.end.revision;
+  if ((revision === end || !isExact) && hasLostEnd(inventory, parent)) return undefined;
   const backup = (parent.chains.at(-1) as Chain).manifest.name;
   return { begun_by: 'restore', branch: { backup, revision, exact: isExact, bumped_to: bumpedTo } };
 }

@@ -197,7 +197,7 @@ export class KnownExtents {
     const last = Math.max(...spans.map(({ to }) => to));
     const revisions = first === last ? `revision ${first}` : `revisions ${first} to ${last}`;
     this.#tell(
-      `Warning: the history is joined without proof: no restore is known to have dropped ${revisions}, but none was ruled out`,
+      `Warning: cannot confirm that the later history continues from ${revisions}. No restore is known since then; if there was one, the result may include data that it discarded`,
     );
   }
 

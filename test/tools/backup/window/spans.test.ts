@@ -288,7 +288,9 @@ it.each<[Listed[], number, number, number, string[]]>([
     5,
     2,
     1,
-    ['the states go back 1d, not 2d: the cluster was restored or replaced'],
+    [
+      'the states go back 1d, not 2d: states around the restore that began timeline 2 may be missing',
+    ],
   ],
   [[], 5, 0, 1, ['nothing can be restored']],
 ])('a window is judged: %#', (backups, today, window, maxAge, problems) => {
