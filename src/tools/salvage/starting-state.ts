@@ -266,7 +266,7 @@ async function noteGaps(
 
 /** Notes what the log shows to be wrong with the merged rows. */
 function noteContradictions(
-  { merged }: Reconciled,
+  { merged, mayBeUnrelated }: Reconciled,
   comparison: OutcomeComparison,
   losses: Losses,
 ): void {
@@ -289,6 +289,11 @@ function noteContradictions(
     const text =
       'the database has skipped or repeated entries, so clients have seen states that do not follow from each other. Keys that lack a write of the log are written again; check users and roles too';
     losses.addChanges('entries', text, 0);
+  }
+  if (mayBeUnrelated && losses.all.length === 0) {
+    const text =
+      'the database has none of the values that the log writes, so its earlier keys may be from another history';
+    losses.addChanges('revisions', text, 0);
   }
   if (comparison.fault === undefined || losses.all.length > 0) return;
   losses.addChanges(

@@ -243,6 +243,17 @@ describeReleases('a migration', ALL_RELEASES, (release) => {
   );
 });
 
+it.skipIf(!hasRealEtcd).each([
+  ['database of another run', { salvage: 0, areKeysRight: false }],
+  ['changed value', { salvage: 1, areKeysRight: true }],
+] as const)('a purged log cannot vouch for the keys before it: %s', async (damage, expected) => {
+  // With these numbers the other run has more writes, so all the log's puts find a revision.
+  const random = seededRandom(316_305);
+  const [hasAuth, isPurged] = [random.integer(2) === 0, random.integer(2) === 0];
+  const migration = await damaged({ damage, writes: 'puts', hasAuth, isPurged }, random);
+  expect(await migration.verdicts()).toMatchObject(expected);
+});
+
 describe.skipIf(!hasRealEtcd)('imported damage', () => {
   async function imported(): Promise<Migration> {
     const plan = {

@@ -42,6 +42,8 @@ export interface Reconciled {
   readonly estimatedKeys: readonly KeyText[];
   /** See {@link OutcomeComparison.maybeCreated}. */
   readonly maybeCreated: ReadonlySet<KeyText>;
+  /** See {@link seemsUnrelated}. */
+  readonly mayBeUnrelated: boolean;
 }
 
 type Placed = Pick<Reconciled, 'index' | 'comparison'>;
@@ -79,6 +81,7 @@ export async function reconcile(
   const obsolete = await obsoleteRows(first, placed.comparison);
   // Rows that are rebuilt from the log close a gap, but rest on the same guess of the conditions.
   const maybeCreated = placed.comparison?.maybeCreated ?? new Set();
+  const mayBeUnrelated = placed.comparison !== undefined && seemsUnrelated(placed.comparison);
   let merged = first;
   if (further.sources.length > 0 || obsolete.size > 0) {
     placed = undefined;
@@ -92,8 +95,18 @@ export async function reconcile(
     disputes,
     estimatedKeys: further.estimatedKeys,
     maybeCreated,
+    mayBeUnrelated,
     ...placed,
   };
+}
+
+/**
+ * Whether the database has other rows in place of all the log's puts. The log can replace those, but
+ * the rows before them may then be from another history too. As with forks, a single wrong row is
+ * taken for damage.
+ */
+function seemsUnrelated({ isUnrelated, faults, uncheckedRevision }: OutcomeComparison): boolean {
+  return isUnrelated && uncheckedRevision > 0 && faults.filter(({ row }) => row).length > 1;
 }
 
 /**
