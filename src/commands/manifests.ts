@@ -1,4 +1,5 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import { withoutUrlSecrets } from '../base/url-secrets.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
@@ -52,7 +53,8 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     const named = withNamedObject(selectionOf(flags), positionals);
     const [name, surplus] = named.positionals;
     const names = sourceNames(flags.from, name);
-    if (surplus !== undefined) throw badArguments(`two sources are given: ${name} and ${surplus}`);
+    if (surplus !== undefined)
+      throw badArguments(withoutUrlSecrets(`two sources are given: ${name} and ${surplus}`));
     const directory = flags.to;
     if (directory === '' || directory === '-') {
       throw badArguments('manifests needs --to: the directory for the files');

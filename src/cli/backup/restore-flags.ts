@@ -1,4 +1,5 @@
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import { isBackupName } from '../../tools/backup/manifest.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
@@ -142,7 +143,7 @@ export function resolvedInput(input: Input): Input {
   );
   const { to } = input.flags;
   if (!namesCluster(to) && /^context:|:\/\/|:$/.test(to))
-    throw badArguments(`--to ${to} is neither a cluster nor a local directory`);
+    throw badArguments(withoutUrlSecrets(`--to ${to} is neither a cluster nor a local directory`));
   const named = {
     ...(input.switches.has('prefix') && { prefix: key }),
     ...(to !== '' && { [targetFlagOf(to)]: to }),

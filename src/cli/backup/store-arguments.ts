@@ -1,4 +1,5 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import { backupError } from '../../tools/backup/backup-error.js';
 import { isBackupName } from '../../tools/backup/manifest.js';
 import { locationIn, taggedLocation } from '../../tools/backup/stores/backup-location.js';
@@ -48,7 +49,8 @@ export function storeArguments(
     throw badArguments(`${command} requires a directory or bucket, as an argument or with --from`);
   }
   const other = names.find((name) => !isBackupName(name));
-  if (other !== undefined) throw badArguments(`two sources are given: ${location} and ${other}`);
+  if (other !== undefined)
+    throw badArguments(withoutUrlSecrets(`two sources are given: ${location} and ${other}`));
   return { location, names };
 }
 

@@ -2,7 +2,9 @@
  * Turns `--from`, `--rev` and `--time` into a request to open sources, and into the state that is
  * wanted of them. Several sources of one cluster are joined into one history.
  */
+
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import type { SourceRequest } from '../../tools/sources/open/open-source.js';
 import type { WantedState } from '../../tools/sources/time/time-report.js';
@@ -69,7 +71,7 @@ export function sourceNames(
 ): readonly string[] {
   if (argument === undefined) return from;
   if (from.length === 0) return [argument];
-  throw badArguments(`two sources are given: ${from[0]} and ${argument}`, {
+  throw badArguments(withoutUrlSecrets(`two sources are given: ${from[0]} and ${argument}`), {
     hint: 'to join them, name each with --from',
   });
 }

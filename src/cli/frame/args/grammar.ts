@@ -5,7 +5,9 @@
  *
  *     VERB [KEY] [--prefix] [--from SOURCE] [--to TARGET] [WHEN] [--dry-run] [--yes]
  */
+
 import { boolFlag, type Flag, valueFlag } from '../../../base/flags/declaration.js';
+import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import { badArguments } from '../../exit.js';
 import { EMPTY_HINT } from './empty-values.js';
 import type { ParsedArguments } from './flag-set.js';
@@ -93,6 +95,6 @@ export function keysAfterSource(
 ): ChosenKeys {
   const keys = chosenKeys(input, from === '' ? Math.max(1, input.positionals.length - 1) : 0);
   if (from !== '' && keys.rest.length > 0)
-    throw badArguments(`two sources are given: ${from} and ${keys.rest[0]}`);
+    throw badArguments(withoutUrlSecrets(`two sources are given: ${from} and ${keys.rest[0]}`));
   return from === '' ? keys : { ...keys, rest: [from] };
 }

@@ -88,12 +88,13 @@ describe('a secret in the location of a store', () => {
     'backup prune --keep-within=1d',
     'snapshot status',
     'get a --from',
+    'backup list --from=other',
   ])('is not printed by %s', (command) =>
     expectNoSecret(URLS, async (location) => {
       const environment = { ETCDCTL_ENDPOINTS: host };
       const result = await runLine('etcdkit', [...command.split(' '), location], { environment });
       expect(`${result.stderr}`).toMatch(
-        /access keys belong|is given as|not at |not an option|timeout is a|: the endpoint /,
+        /two sources|access keys belong|is given as|not at |not an option|timeout is a|: the endpoint /,
       );
       return `${result.stdout}${result.stderr}`;
     }),
