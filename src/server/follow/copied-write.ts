@@ -8,6 +8,7 @@ import type {
   TxnResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { putOf } from '../../protocol/proto/requests/writes.js';
 import type { MvccStore } from '../../storage/mvcc/store.js';
 
 /** An operation that has changed keys at the source. */
@@ -41,9 +42,9 @@ export function hasWrites(store: MvccStore, revision: number, writes: readonly W
   if (!new KeyRangeSet(ranges).covers(first.key, ONE_KEY)) return false;
   const puts = writes.filter((write) => 'value' in write);
   if (puts.length === 0) return first.isDelete;
-  return puts.every(({ key, value, ignoreValue }) => {
+  return puts.map(putOf).every(({ key, value }) => {
     const row = store.keyValueAt(keyText(key), revision);
     const stored = row && KeyValue.decode(row);
-    return stored?.modRevision === revision && (ignoreValue || stored.value.equals(value));
+    return stored?.modRevision === revision && (value === undefined || stored.value.equals(value));
   });
 }
