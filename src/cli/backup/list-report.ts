@@ -113,9 +113,10 @@ function originText(timelines: readonly StoreTimeline[], timeline: StoreTimeline
   const begunBy = timeline.chains[0]?.manifest.begun_by;
   if (begunBy === 'accepted-reset') return 'began with an empty cluster, on purpose';
   if (begunBy !== undefined) return 'has no branch point in these backups';
+  const isLatest = timeline === timelines.at(-1);
   if (looksReset(timelines, timeline))
-    return 'may have begun with an empty cluster; "backup verify" checks that';
-  return `has no recorded branch point; "backup verify${timeline === timelines.at(-1) ? '' : ' --all'}" looks for it`;
+    return `may have begun with an empty cluster${isLatest ? '; "backup verify" checks that' : ''}`;
+  return `has no recorded branch point; "backup verify${isLatest ? '' : ' --all'}" looks for it`;
 }
 
 function nodesText(archives: readonly Archive[]): string {

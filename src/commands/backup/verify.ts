@@ -41,7 +41,7 @@ const FLAGS = {
   window: valueFlag(
     'string',
     '',
-    'fail unless every state of this period can be restored, such as 14d; checks all backups that it needs',
+    'fail unless every state of this period can be restored, such as 14d, apart from up to two days around a restore; checks all backups that it needs',
   ),
   'max-age': valueFlag(
     'string',

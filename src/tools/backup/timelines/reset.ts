@@ -95,7 +95,7 @@ export async function judgeStart(
     if (manifest.compactRevision <= 0) return { isReset: true };
     return {
       isReset: true,
-      problem: 'few or no earlier rows are left, but its start is compacted',
+      problem: 'it shares little or no data with earlier backups, but it was compacted',
     };
   } catch (error) {
     return { isReset: true, problem: readProblem(error) };

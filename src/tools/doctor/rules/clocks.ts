@@ -24,7 +24,7 @@ export const clocks: Rule = (facts) => {
       id: 'clock-differs',
       title: `The clock of ${name} is ${durationText(Math.abs(seconds))} ${direction}`,
       evidence: [
-        `the clocks of ${listText(agreeing(right.offset).map((each) => each.name))} agree`,
+        `compared with ${listText(agreeing(right.offset).map((each) => each.name))}`,
         'certificates and tokens can be refused, and times in logs are misleading',
       ],
       next: [
