@@ -286,6 +286,21 @@ describe('a restored cluster that has compacted its stored changes', () => {
   });
 });
 
+it('a continuous backup keeps the history through a restore that has dropped nothing', async () => {
+  const site = await Site.start();
+  for (const value of '23456') await site.member.put('/k', value);
+  await site.backUp();
+  await site.restore('');
+  await site.follow(() => site.member.put('/k', '7'));
+  await site.member.put('/k', '8');
+  await site.member.client.kv.compact({ revision: 8, physical: true });
+  await site.backUp();
+  for (const revision of [2, 7]) {
+    const { stdout } = await site.succeed(`get /k --rev=${revision} --context=prod`);
+    expect(stdout).toBe(`/k\n${revision}\n`);
+  }
+});
+
 it('a timeline keeps its number when the one before is gone', async () => {
   const { site } = await restoredSite('');
   const [first] = await readChains(await openStore(site.store));

@@ -181,9 +181,9 @@ export class BackupChoice {
     if (!isContinued) this.#lastOwn = undefined;
     for (const chain of isReached ? [latest] : [extended, latest]) {
       if (chain === undefined) continue;
-      // A cluster that was restored to the end of this chain continues it, but not the later backup.
-      const isBehind = newest !== undefined && chain.end.revision < newest.end.revision;
-      if (isBehind && (await this.#hasNewLog(newest.manifest, revision))) continue;
+      // A cluster that was restored to the end of this chain continues it. But its next full backup
+      // will begin a timeline, and by then the branch point may be compacted.
+      if (await this.#hasNewLog((newest ?? chain).manifest, revision)) break;
       const resumed = await this.#resume(chain);
       if (resumed === undefined) continue;
       await this.#markWindow(inventory, resumed.manifest);

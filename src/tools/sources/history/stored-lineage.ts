@@ -149,8 +149,8 @@ function restoreOf(timeline: StoreTimeline, branch: BranchPoint): Restore {
   const { manifest } = timeline.chains[0] as Chain;
   const beforeMillis = Date.parse(manifest.startedAt);
   const { end, untilMillis } = endOf(parent);
-  // After a restore of the latest state, a backup follower goes on extending the parent for a
-  // while. Those changes are not dropped.
+  // After a restore of the latest state, a backup follower may have gone on extending the parent for
+  // a while. Those changes are not dropped.
   const hasGoneOn = revision === manifest.revision && untilMillis > beforeMillis;
   const hasDropped = isExact && end.revision > revision && !hasGoneOn;
   return {
