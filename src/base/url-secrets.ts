@@ -9,8 +9,8 @@
  * reach into the next URL of a list, the next option or the next string of JSON.
  */
 const USER_AND_PASSWORD = String.raw`[^\s/?:]*:(?:(?!://)[^\s"&])*@`;
-/** All that precedes the host, such as a token without a user. */
-const USER_INFO = String.raw`[^\s/]*@`;
+/** All that precedes the host, such as a token without a user. It ends before an endpoint. */
+const USER_INFO = String.raw`(?:(?![?&]endpoint=)[^\s/])*@`;
 /** The option `endpoint` of a bucket's URL is itself a URL, whose scheme may be left out. */
 const LOGIN = new RegExp(
   `(://|[?&]endpoint=)(?:${USER_AND_PASSWORD}(?:${USER_INFO})?|${USER_INFO})`,

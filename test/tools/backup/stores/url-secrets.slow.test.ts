@@ -70,7 +70,8 @@ async function expectNoSecret(
   const property = fc.asyncProperty(locations, async (location) => {
     expect(inspect(await show(location), { depth: 5 })).not.toContain(MARK);
   });
-  await fc.assert(property, { numRuns: 200 });
+  const examples = forms.map((form): [string] => [form('sftp', `${MARK}@${MARK}/${MARK}`)]);
+  await fc.assert(property, { numRuns: 200, examples });
 }
 
 describe('a secret in the location of a store', () => {
