@@ -75,5 +75,5 @@ it('rejects names that etcd does not have', async () => {
   symlinkSync(binaryPath('etcdkit'), program);
   const { exitCode, stderr } = await execa(program, ['link', 'vi'], { reject: false });
   expect(exitCode).toBe(128);
-  expect(stderr).toContain('unknown name vi; there are etcd, etcdctl');
+  expect(stderr).toContain('unknown name vi; valid names: etcd, etcdctl');
 });
