@@ -13,6 +13,7 @@ import { recordedBranch, type StoreTimeline, timelineWith } from './timelines.js
 /**
  * The longest time without backups around a restore that a window accepts: the interval of a daily
  * backup, and a day for the repair. Nothing tells whether the cluster was down, or only its backup.
+ * A shorter window accepts only its own length, or it could lie almost wholly within the pause.
  */
 const MAX_PAUSE_MILLIS = 2 * DAY;
 
@@ -22,6 +23,13 @@ export interface WindowDemand {
   readonly windowMillis: number;
   /** The greatest age of the newest state. */
   readonly maxAgeMillis: number;
+}
+
+interface SpanChoice {
+  /** The span to begin with. Default: the newest of the store. */
+  readonly newest?: Span;
+  /** The window that the spans are for, if one is known. */
+  readonly windowMillis?: number;
 }
 
 /** Returns why a store does not meet a demand; nothing if it does. */
@@ -43,9 +51,10 @@ export function windowProblems(
       `the newest state is ${lengthText(age)} old, more than ${lengthText(maxAgeMillis)}`,
     );
   }
-  const { spans: unbroken, limit } = unbrokenSpans(inventory);
+  if (windowMillis === 0) return problems;
+  const { spans: unbroken, limit } = unbrokenSpans(inventory, { windowMillis });
   const [{ fromMillis } = newest] = spansWithin(unbroken, windowMillis, nowMillis);
-  if (windowMillis > 0 && fromMillis > nowMillis - windowMillis) {
+  if (fromMillis > nowMillis - windowMillis) {
     const length = lengthText(Math.max(0, nowMillis - fromMillis));
     problems.push(`the states go back ${length}, not ${lengthText(windowMillis)}: ${limit}`);
   }
@@ -67,15 +76,15 @@ export function spansWithin(
  * Returns a span, after the earlier ones from which only restores separate it, and the `limit` that
  * keeps them from going further back. The dropped states of an abandoned timeline count too, because
  * `--time` restores them.
- * @param newest default: the newest of the store
  */
 export function unbrokenSpans(
   inventory: Inventory,
-  newest?: Span,
+  { newest, windowMillis = Number.POSITIVE_INFINITY }: SpanChoice = {},
 ): { readonly spans: Span[]; readonly limit: string } {
+  const maxPauseMillis = Math.min(MAX_PAUSE_MILLIS, windowMillis);
   const spans = spansAcrossRestores(inventory, newest);
   for (let at = spans.length - 1; at > 0; at--) {
-    const limit = restoreGap(inventory, spans[at - 1] as Span, spans[at] as Span);
+    const limit = restoreGap(inventory, spans[at - 1] as Span, spans[at] as Span, maxPauseMillis);
     if (limit !== undefined) return { spans: spans.slice(at), limit };
   }
   const [oldest] = spans;
@@ -101,7 +110,12 @@ export function spansAcrossRestores(
 }
 
 /** Says which states may be missing between the spans on both sides of a restore. */
-function restoreGap(inventory: Inventory, before: Span, after: Span): string | undefined {
+function restoreGap(
+  inventory: Inventory,
+  before: Span,
+  after: Span,
+  maxPauseMillis: number,
+): string | undefined {
   const { timelines, spans } = inventory;
   const timeline = timelineOf(after, timelines);
   // This alarm lasts until the cluster is restored, and the empty one is then just a part of its past.
@@ -116,7 +130,7 @@ function restoreGap(inventory: Inventory, before: Span, after: Span): string | u
   if (after.fromRevision > lastInheritedRevision(timelines, timeline) + 1)
     return `states around the restore that began timeline ${after.timeline} may be missing`;
   const pause = after.fromMillis - before.untilMillis;
-  if (pause <= MAX_PAUSE_MILLIS) return undefined;
+  if (pause <= maxPauseMillis) return undefined;
   return `nothing was backed up for ${lengthText(pause)} before timeline ${after.timeline} began`;
 }
 

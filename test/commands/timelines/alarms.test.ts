@@ -2,22 +2,32 @@
 
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { DAY } from '../../../src/tools/backup/period.js';
 import { jsonLines, Site } from './site.js';
 
-const WINDOW = 'backup verify STORE --window=12h';
+const WINDOW = 'backup verify STORE --window=36h';
 
-/** Returns a site whose only backup, at revision 5, was made some days ago. */
+/** Returns a site with two backups at revision 5: `old` of some days ago, and `oldest` a day before. */
 async function oldSite(isEncrypted = false, days = 1) {
   const site = await Site.start(isEncrypted);
   for (const key of ['/a', '/b', '/c', '/dropped']) await site.member.put(key, 'x');
+  const oldest = await backUpDaysAgo(site, days + 1);
+  return { site, oldest, old: await backUpDaysAgo(site, days) };
+}
+
+async function backUpDaysAgo(site: Site, days: number) {
   const clock = vi.spyOn(nodeClock, 'wallMillis').mockImplementation(() => Date.now() - days * DAY);
-  onTestFinished(() => clock.mockRestore());
-  const old = JSON.parse((await site.backUp('-w=json')).stdout);
-  clock.mockRestore();
-  return { site, old };
+  try {
+    return JSON.parse((await site.backUp('-w=json')).stdout);
+  } finally {
+    clock.mockRestore();
+  }
+}
+
+function endOf(backup: { startedAt: string; durationMillis: number }): string {
+  return new Date(Date.parse(backup.startedAt) + backup.durationMillis).toISOString();
 }
 
 async function writeAndBackUp(site: Site): Promise<void> {
@@ -25,9 +35,9 @@ async function writeAndBackUp(site: Site): Promise<void> {
   await site.backUp();
 }
 
-async function expectUnmetWindow(site: Site, reason: string): Promise<void> {
+async function expectUnmetWindow(site: Site, reason: string, line = WINDOW): Promise<void> {
   const stdout = expect.stringMatching(`window: not met: .*${reason}`);
-  expect(await site.run(WINDOW)).toMatchObject({ stdout, exitCode: 1 });
+  expect(await site.run(line)).toMatchObject({ stdout, exitCode: 1 });
 }
 
 async function newBackup(site: Site): Promise<string> {
@@ -50,14 +60,14 @@ describe.each([
   ['for Kubernetes, under a new id', '--for=kubernetes --initial-cluster-token=new', true],
 ])('after a restore %s', (_, flags, isEncrypted) => {
   it('the window and its metric reach back through it', async () => {
-    const { site, old } = await oldSite(isEncrypted);
+    const { site, oldest, old } = await oldSite(isEncrypted);
     await site.restore(flags);
     await writeAndBackUp(site);
     const metrics = site.newPath();
     const { stdout } = await site.succeed(`${WINDOW} --metrics-file=${metrics}`);
     const [, from = ''] = /window: met, from (\S+)/.exec(stdout) ?? [];
-    expect(Date.parse(from)).toBe(Date.parse(old.startedAt) + old.durationMillis);
-    expect(stdout).toContain(`Nothing was backed up from ${from} to `);
+    expect(from).toBe(endOf(oldest));
+    expect(stdout).toContain(`Nothing was backed up from ${endOf(old)} to `);
     const [, seconds] = /^\w+restorable_from\w+ (\S+)/m.exec(await readFile(metrics, 'utf8')) ?? [];
     expect(Number(seconds)).toBeCloseTo(Date.parse(from) / 1000, -1);
     expect(jsonLines((await site.succeed(`${WINDOW} -w=json`)).stdout).at(-1).window).toMatchObject(
@@ -68,10 +78,10 @@ describe.each([
   });
 
   it('the window is not met if a backup before it is damaged', async () => {
-    const { site, old } = await oldSite(isEncrypted);
+    const { site, oldest } = await oldSite(isEncrypted);
     await site.restore(flags);
     await writeAndBackUp(site);
-    await writeFile(join(site.store, old.file.name), Buffer.alloc(old.file.bytes));
+    await writeFile(join(site.store, oldest.file.name), Buffer.alloc(oldest.file.bytes));
     await expectUnmetWindow(site, 'no earlier backup');
   });
 
@@ -143,7 +153,24 @@ describe('a restore does not hide from the window', () => {
     const { site } = await oldSite(false, 3);
     await site.restore('--for=kubernetes');
     await site.backUp();
-    await expectUnmetWindow(site, 'nothing was backed up for 3d');
+    await expectUnmetWindow(
+      site,
+      'nothing was backed up for 3d',
+      'backup verify STORE --window=84h',
+    );
+  });
+
+  it('that backups had paused for longer than the window', async () => {
+    const { site } = await oldSite();
+    await site.restore('--for=kubernetes');
+    await site.backUp();
+    await expectUnmetWindow(
+      site,
+      'nothing was backed up for 1d',
+      'backup verify STORE --window=23h',
+    );
+    await site.succeed('backup verify STORE --window=25h');
+    await site.succeed(`backup list ${site.store} --max-age=1h`);
   });
 });
 

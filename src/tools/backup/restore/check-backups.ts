@@ -239,11 +239,9 @@ async function checkWindow(
   unread: ReadonlySet<string>,
   options: CheckOptions,
 ): Promise<WindowCheck> {
-  const spans = spansWithin(
-    unbrokenSpans(inventory).spans,
-    demand.windowMillis,
-    inventory.nowMillis,
-  );
+  const { windowMillis } = demand;
+  const unbroken = unbrokenSpans(inventory, { windowMillis });
+  const spans = spansWithin(unbroken.spans, windowMillis, inventory.nowMillis);
   const problems = windowProblems(inventory, demand);
   const needed = neededChains(await withoutOtherKeys(store, inventory, options), demand);
   let state: WindowCheck['state'] = 'sound';

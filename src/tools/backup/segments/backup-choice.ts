@@ -436,7 +436,7 @@ export class BackupChoice {
     const span = inventory.spans.findLast(
       ({ chains }) => chains[0]?.manifest.clusterId === clusterId,
     );
-    const period = restorablePeriod(span ? unbrokenSpans(inventory, span).spans : []);
+    const period = restorablePeriod(span ? unbrokenSpans(inventory, { newest: span }).spans : []);
     this.#options.onRestorable?.(period);
     const isOwn = span?.chains.some(({ manifest }) => manifest.name === name);
     this.#fromMillis = isOwn ? period.fromMillis : undefined;
