@@ -1,6 +1,9 @@
 /** Between two backups of a compacting cluster, a restore may leave no trace. */
 
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { decodeManifest, encodeManifest } from '../../../src/tools/backup/manifest.js';
 import { jsonLines, Site } from './site.js';
 
 const UNPROVEN = /^Warning: cannot confirm that the later history continues from revision 4\./m;
@@ -20,6 +23,24 @@ async function overwriteAndCompact(site: Site, key: string): Promise<void> {
   for (let left = 10; left > 0; left--) await site.member.del('/none');
   for (const value of ['1', '2', '3']) await site.member.put(key, value);
   await site.member.client.kv.compact({ revision: await site.revision(), physical: true });
+}
+
+/** Leaves the manifests as the releases wrote them that compared no rows. */
+async function removeSampledRows({ store }: Site): Promise<void> {
+  for (const name of await readdir(store)) {
+    if (!name.endsWith('Z.json')) continue;
+    const manifest = decodeManifest(
+      basename(name, '.json'),
+      await readFile(join(store, name), 'utf8'),
+    );
+    const fields = {
+      ...manifest,
+      row_sample: undefined,
+      last_rows: undefined,
+      timeline: undefined,
+    };
+    await writeFile(join(store, name), encodeManifest(fields));
+  }
 }
 
 const READS = [
@@ -46,6 +67,22 @@ describe.each([false, true])('(public key: %s)', (isEncrypted) => {
     for (const line of READS) expect((await site.succeed(line)).stderr).not.toContain('Warning');
     await site.backUp();
     for (const line of READS) expect((await site.succeed(line)).stderr).not.toContain('Warning');
+  });
+
+  it('backups that overlap are proven only if their writer has compared rows', async () => {
+    const site = await backedUp(isEncrypted);
+    await site.member.client.kv.compact({ revision: 4, physical: true });
+    await site.member.put('/k', 'later');
+    await site.backUp();
+    const line = 'history /k --from=STORE';
+    const compared = await site.succeed(line);
+    expect(compared.stderr).not.toContain('Warning');
+    await removeSampledRows(site);
+    const { stdout, stderr } = await site.succeed(line);
+    expect(stdout).toBe(compared.stdout);
+    expect(stderr).toContain(
+      'cannot confirm that the later history continues from revisions 2 to 4',
+    );
   });
 
   it('regular backups stay on their timeline, and only unproven revisions get a warning', async () => {

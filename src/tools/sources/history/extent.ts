@@ -59,7 +59,7 @@ export interface ExtentGroup {
   readonly extents: readonly Extent[];
   /** What is in the place but cannot be used, such as a backup with a damaged manifest. */
   readonly shortfalls: readonly Shortfall[];
-  /** Only for a store of backups: the joins across the gaps between its backups. */
+  /** Only for a store of backups: the joins between its backups that their writers have not proven. */
   readonly joins?: readonly Join[];
   /** Only for a store of backups. */
   readonly lineage?: GrowingLineage;

@@ -31,6 +31,13 @@ import { type Extent, extentAt, lastOf } from './extent.js';
 /** Number of revisions, and of keys, whose values are compared. The newest ones are taken. */
 const SAMPLE = 32;
 
+/** What a comparison of keys has shown. */
+interface KeyFindings {
+  readonly evidence: HistoryEvidence[];
+  /** The revision of the newest key that was passed over because a log does not show it, or 0. */
+  readonly lastUncertain: number;
+}
+
 /**
  * Judges whether two groups of extents have one history, up to the last revision of the group that
  * ends earlier. It first compares the ids of clusters and members, and then keys:
@@ -74,11 +81,13 @@ async function gatherEvidence(
   const compare = async (range: SourceRange): Promise<HistoryEvidence[]> => {
     const state = { source: late.source, revision: Math.max(end, late.first) };
     const changes = isApart ? [] : await lastChanges(early, range);
-    const evidence = await (changes.length > 0
+    const { evidence, lastUncertain } = await (changes.length > 0
       ? compareChanges(changes, end, state)
       : compareStates({ source: early.source, revision: end }, state, range));
-    // If both have that very state, the deletions after its last put were compared too.
-    return isApart ? evidence : [...evidence, agreement(end)];
+    // If both have that very state, the deletions after its last put were compared too, unless a key
+    // since then was passed over.
+    const isEndCompared = !isApart && lastUncertain <= judgeHistory(end, evidence).provenRevision;
+    return isEndCompared ? [...evidence, agreement(end)] : evidence;
   };
   return compare(ALL_KEYS).catch((error: unknown) => {
     if (!isEtcdError(errorFromReason(errorText(error)), 'PermissionDenied')) throw error;
@@ -132,17 +141,21 @@ async function compareChanges(
   changes: readonly SourceChange[],
   revision: number,
   state: SourceState,
-): Promise<HistoryEvidence[]> {
+): Promise<KeyFindings> {
   const isLater = state.revision > revision;
+  let lastUncertain = 0;
   const compare = async ({ isDelete, keyValue }: SourceChange): Promise<HistoryEvidence> => {
-    const { key, value } = keyValue;
+    const { key, value, modRevision } = keyValue;
     const before = isDelete ? undefined : keyValue;
     const after = await keyAt(state.source, key, state.revision);
     const hasSameValue = after?.value.equals(value);
-    const evidence = compareKey({ key, revision, before, after, isLater, hasSameValue });
-    return (await isUncertainIn([state], key)) ? undefined : evidence;
+    if (!(await isUncertainIn([state], key)))
+      return compareKey({ key, revision, before, after, isLater, hasSameValue });
+    lastUncertain = Math.max(lastUncertain, modRevision);
+    return undefined;
   };
-  return Promise.all(changes.map(compare));
+  const evidence = await Promise.all(changes.map(compare));
+  return { evidence, lastUncertain };
 }
 
 /**
@@ -153,12 +166,13 @@ async function compareStates(
   early: SourceState,
   late: SourceState,
   range: SourceRange,
-): Promise<HistoryEvidence[]> {
+): Promise<KeyFindings> {
   const { revision } = early;
   early.source.liftScope();
   const newest = (all: KeyValue[]): KeyValue[] =>
     all.sort((a, b) => b.modRevision - a.modRevision).slice(0, SAMPLE);
   let shared: KeyValue[] = [];
+  let lastUncertain = 0;
   const pairs = joinKeys(keysOf(early, range), keysOf(late, range), 'value');
   for await (const { key, before, after } of pairs) {
     const evidence = compareKey({
@@ -168,7 +182,11 @@ async function compareStates(
       after,
       isLater: late.revision > revision,
     });
-    if (evidence !== undefined && !(await isUncertainIn([early, late], key))) return [evidence];
+    if (evidence !== undefined) {
+      if (!(await isUncertainIn([early, late], key)))
+        return { evidence: [evidence], lastUncertain };
+      lastUncertain = Math.max(lastUncertain, before?.modRevision ?? 0, after?.modRevision ?? 0);
+    }
     if (after === undefined || after.modRevision !== before?.modRevision) continue;
     if (shared.push(after) > 2 * SAMPLE) shared = newest(shared);
   }
@@ -177,5 +195,6 @@ async function compareStates(
     const keyValue = await keyAt(early.source, key, revision);
     if (keyValue !== undefined) changes.push({ isDelete: false, keyValue });
   }
-  return compareChanges(changes, revision, late);
+  const ofValues = await compareChanges(changes, revision, late);
+  return { ...ofValues, lastUncertain: Math.max(lastUncertain, ofValues.lastUncertain) };
 }

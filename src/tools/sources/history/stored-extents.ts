@@ -60,28 +60,38 @@ export function storedExtents(
   return {
     extents,
     shortfalls: [],
-    joins: joinsAcrossGaps(chains),
+    joins: joinsToProve(chains),
     times: (request) => storedTimes(sources, request),
     close: () => cache.close(),
   };
 }
 
 /**
- * Backups that overlap were compared when the later one was made. For the others, only the manifests
- * are compared here, so that a read does not unpack every later backup.
+ * Returns the joins that were not proven when the later backup was made. Only the manifests are
+ * compared here, so that a read does not unpack every later backup.
  */
-function joinsAcrossGaps(chains: readonly Chain[]): Join[] {
+function joinsToProve(chains: readonly Chain[]): Join[] {
   const joins: Join[] = [];
   let furthest: Chain | undefined;
   for (const chain of chains.toSorted((a, b) => firstRevisionOf(a) - firstRevisionOf(b))) {
     const revision = furthest?.end.revision ?? 0;
-    if (furthest !== undefined && revision < firstRevisionOf(chain)) {
+    if (furthest !== undefined && !wasComparedByWriter(furthest, chain)) {
       const match = judgeHistory(revision, compareSamples(furthest.manifest, chain.manifest));
       joins.push({ revision, provenRevision: match.provenRevision });
     }
     if (chain.end.revision >= revision) furthest = chain;
   }
   return joins;
+}
+
+/**
+ * Whether the writer of a backup had the last rows of an earlier one to compare
+ * (`backup/timelines/continuity.ts`). Releases that record no `last_rows` compared none.
+ */
+function wasComparedByWriter(earlier: Chain, later: Chain): boolean {
+  const { manifest, end } = earlier;
+  if (end.revision < firstRevisionOf(later) || later.manifest.last_rows === undefined) return false;
+  return manifest.last_rows !== undefined || end.revision > manifest.revision;
 }
 
 /** Returns the names of the indexes and extracts among the files of a store. */
