@@ -9,7 +9,13 @@ import { indexedFile } from './segments/segment-index.js';
 import { KEY_SUFFIX, keyFiles } from './segments/segment-keys.js';
 import { type Span, spansOf } from './spans.js';
 import type { BackupStore, StoredFile } from './store.js';
-import { restorableChains, type StoreTimeline, timelinesOf } from './timelines.js';
+import {
+  type BranchPoint,
+  recordedBranch,
+  restorableChains,
+  type StoreTimeline,
+  timelinesOf,
+} from './timelines.js';
 
 /*
  * The one view of a backup store that all commands share. It is built from a listing and the
@@ -119,12 +125,16 @@ export function withManifestFields(
 
 /** Whether the files show that a timeline may have had later states than can be restored. */
 export function hasLostEnd(
-  { entries, chains, orphans }: Inventory,
+  { entries, chains, timelines, orphans }: Inventory,
   timeline: StoreTimeline,
 ): boolean {
   const endOf = (some: readonly Chain[]): number | undefined => furthestOf(some)?.end.revision;
   const last = timeline.chains.at(-1) as Chain;
   if (endOf(restorableChains(timeline)) !== endOf(timeline.chains) || last.cutOff) return true;
+  // A recorded branch point is a revision that the parent once had.
+  const isBeyondEnd = (branch: BranchPoint | undefined): boolean =>
+    branch?.parent === timeline && branch.revision > (endOf(timeline.chains) ?? 0);
+  if (timelines.some((child) => isBeyondEnd(recordedBranch(timelines, child)))) return true;
   const next = chains[chains.indexOf(last) + 1]?.manifest.name;
   const follows = (name: string): boolean => last.manifest.name < name && (!next || name < next);
   return (

@@ -1,6 +1,5 @@
 import { isInFuture } from './backup-order.js';
-import type { Inventory } from './inventory.js';
-import { hasLostEnd } from './inventory.js';
+import { hasLostEnd, type Inventory } from './inventory.js';
 import { DAY, isoText, lengthText } from './period.js';
 import type { Chain } from './segments/chain.js';
 import { gapText, type Span } from './spans.js';
@@ -52,6 +51,9 @@ export function windowProblems(
     );
   }
   if (windowMillis === 0) return problems;
+  const current = inventory.timelines.at(-1) as StoreTimeline;
+  if (current.number !== newest.timeline)
+    problems.push(`no backup of timeline ${current.number} can be restored`);
   const { spans: unbroken, limit } = unbrokenSpans(inventory, { windowMillis });
   const [{ fromMillis } = newest] = spansWithin(unbroken, windowMillis, nowMillis);
   if (fromMillis > nowMillis - windowMillis) {
@@ -89,7 +91,9 @@ export function unbrokenSpans(
   }
   const [oldest] = spans;
   const before = oldest && inventory.spans[inventory.spans.indexOf(oldest) - 1];
-  return { spans, limit: before ? gapText(before, oldest) : 'there is no earlier backup' };
+  if (before !== undefined) return { spans, limit: gapText(before, oldest) };
+  const damage = oldest && lostBackupText(inventory, undefined, oldest);
+  return { spans, limit: damage ?? 'there is no earlier backup' };
 }
 
 /** Returns the last spans of a cluster, back to the latest gap within one of its timelines. */
@@ -131,7 +135,25 @@ function restoreGap(
     return `states around the restore that began timeline ${after.timeline} may be missing`;
   const pause = after.fromMillis - before.untilMillis;
   if (pause <= maxPauseMillis) return undefined;
-  return `nothing was backed up for ${lengthText(pause)} before timeline ${after.timeline} began`;
+  return (
+    lostBackupText(inventory, before, after) ??
+    `nothing was backed up for ${lengthText(pause)} before timeline ${after.timeline} began`
+  );
+}
+
+/** Names the last backup before a span that is in the store, but is damaged or archived. */
+function lostBackupText(
+  { entries, chains }: Inventory,
+  before: Span | undefined,
+  after: Span,
+): string | undefined {
+  const indexOf = (chain: Chain | undefined): number =>
+    entries.findIndex(({ name }) => name === chain?.manifest.name);
+  const between = entries.slice(indexOf(before?.chains.at(-1)) + 1, indexOf(after.chains[0]));
+  const lost = between.findLast(
+    ({ name }) => !chains.some(({ manifest, restorable }) => manifest.name === name && restorable),
+  );
+  return lost && `the backup ${lost.name} cannot be restored`;
 }
 
 /** Returns the revision up to which earlier timelines are known to have a timeline's states, or 0. */

@@ -49,6 +49,12 @@ async function removeBackup({ store }: Site, name: string): Promise<void> {
   for (const file of await readdir(store)) if (file.startsWith(name)) await rm(join(store, file));
 }
 
+/** Equal snapshots are hard links of one file, so writing into one would damage them all. */
+async function replaceFile({ store }: Site, name: string, content: string | Buffer): Promise<void> {
+  await rm(join(store, name));
+  await writeFile(join(store, name), content);
+}
+
 async function warningsOf(site: Site): Promise<string[]> {
   const restored = await site.succeed(`backup restore STORE --data-dir=${site.newPath()}`);
   const listed = await site.succeed(`backup list ${site.store}`);
@@ -81,8 +87,8 @@ describe.each([
     const { site, oldest } = await oldSite(isEncrypted);
     await site.restore(flags);
     await writeAndBackUp(site);
-    await writeFile(join(site.store, oldest.file.name), Buffer.alloc(oldest.file.bytes));
-    await expectUnmetWindow(site, 'no earlier backup');
+    await replaceFile(site, oldest.file.name, Buffer.alloc(oldest.file.bytes));
+    await expectUnmetWindow(site, `the backup ${oldest.name} cannot be restored`);
   });
 
   it('the window is not met if the first states after it were compacted', async () => {
@@ -126,6 +132,41 @@ describe('a restore does not hide from the window', () => {
     await site.succeed(WINDOW);
     await removeBackup(site, name);
     await expectUnmetWindow(site, 'before timeline 2 is damaged or missing');
+  });
+
+  it('that the restored changes were removed after a verification', async () => {
+    const { site } = await oldSite();
+    await site.follow(() => site.member.put('/a', 'last'));
+    const changes = (await readdir(site.store)).filter((name) => /\.0+6-/.test(name));
+    await site.restore('--for=kubernetes');
+    await site.backUp();
+    await site.succeed(WINDOW);
+    for (const name of changes) await rm(join(site.store, name));
+    await expectUnmetWindow(site, 'before timeline 2 is damaged or missing');
+  });
+
+  it('that no backup since then can be restored', async () => {
+    const { site } = await oldSite();
+    await site.backUp();
+    await site.restore('--for=kubernetes');
+    const { name, file } = JSON.parse((await site.backUp('-w=json')).stdout);
+    await replaceFile(site, file.name, 'x');
+    await expectUnmetWindow(site, 'no backup of timeline 2 can be restored');
+    await site.backUp();
+    await site.succeed(WINDOW);
+    await expectUnmetWindow(site, 'no earlier backup', 'backup verify STORE --window=9d');
+    expect((await site.run('backup verify STORE --all')).stdout).toContain(`${name}: damaged`);
+  });
+
+  it('that the first backup after it is damaged', async () => {
+    const { site } = await oldSite(false, 3);
+    await site.restore('--for=kubernetes');
+    const { name, file } = await backUpDaysAgo(site, 2);
+    await site.backUp();
+    const line = 'backup verify STORE --window=84h';
+    await site.succeed(line);
+    await replaceFile(site, file.name, 'x');
+    await expectUnmetWindow(site, `the backup ${name} cannot be restored`, line);
   });
 
   it('that a whole timeline was removed', async () => {
