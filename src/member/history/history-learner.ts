@@ -5,7 +5,7 @@ import type { Cluster } from '../membership/cluster.js';
 import type { PeerTransport } from '../ports/peer-transport.js';
 import type { History } from './history.js';
 import type { StoredHistory } from './history-file.js';
-import { digest, type HistoryId, NO_RESTORE } from './history-id.js';
+import { contradict, digest, formatHistoryId, type HistoryId, NO_RESTORE } from './history-id.js';
 
 export interface HistoryLearnerOptions {
   readonly history: History;
@@ -24,7 +24,7 @@ export interface HistoryLearnerOptions {
 
 /**
  * Completes the id of a running member's history: from its own log if that goes back to the
- * beginning, and otherwise from the leader whose entries it applies.
+ * beginning, and otherwise from the leader whose entries it applies. A leader asks its followers.
  */
 export class HistoryLearner {
   readonly #options: HistoryLearnerOptions;
@@ -43,9 +43,9 @@ export class HistoryLearner {
     if (known.origin !== undefined && known.firstRequest !== undefined) return;
     // Until then, the state may be one that the present cluster never had.
     const isCurrent = storage.term(index) === member.term;
-    const leaders = isCurrent ? history.idOf(member.leaderId) : undefined;
-    const firstRequest = known.firstRequest ?? this.#firstRequest(index) ?? leaders?.firstRequest;
-    const origin = known.origin ?? leaders?.origin ?? this.#ownOrigin(isCurrent);
+    const shared = isCurrent ? this.#idOfCluster() : undefined;
+    const firstRequest = known.firstRequest ?? this.#firstRequest(index) ?? shared?.firstRequest;
+    const origin = known.origin ?? shared?.origin ?? this.#ownOrigin(isCurrent);
     if (origin !== known.origin || firstRequest !== known.firstRequest) {
       this.#save({ origin, firstRequest });
     }
@@ -74,6 +74,23 @@ export class HistoryLearner {
     const { storage, member } = this.#options;
     const isCurrent = storage.term(member.appliedIndex) === member.term;
     if (peer === member.leaderId && peer !== NONE && isCurrent) this.onApplied(member.appliedIndex);
+  }
+
+  /** Returns the id of the members that have the entry which this one has just applied. */
+  #idOfCluster(): HistoryId | undefined {
+    const { history, cluster, member } = this.#options;
+    if (member.leaderId !== cluster.localMemberId) return history.idOf(member.leaderId);
+    // A member can be elected before it has learned or saved its id. An outdated peer must not give
+    // it another, so the id must be that of half of the voters: one of those has accepted the entry.
+    const voters = cluster.members().filter(({ isLearner }) => !isLearner);
+    const ids = voters.flatMap(({ id }) => history.idOf(id) ?? []);
+    return ids.find(
+      (id) =>
+        id.firstRequest !== undefined &&
+        !contradict(id, history.own.id) &&
+        2 * ids.filter((other) => formatHistoryId(other) === formatHistoryId(id)).length >=
+          voters.length,
+    );
   }
 
   #firstRequest(appliedIndex: number): string | undefined {

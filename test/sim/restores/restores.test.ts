@@ -13,3 +13,7 @@ it(`no restore is undone, members that serve agree, and a majority serves in tim
   }
   expect(done.size).toBeGreaterThanOrEqual(SEEDS >= 20 ? PROCEDURES.length : 1);
 });
+
+it('a rebuilt member that is elected before it has saved its id learns it', async () => {
+  expect(await runRestores(183161)).toEqual(['roll back all', 'roll back one']);
+});
