@@ -273,10 +273,12 @@ function isLater(after: Manifest, before: Manifest): boolean {
 
 /**
  * Whether the Raft log points to a restore, and no stored changes lead up to the backup. That begins
- * a new timeline. It is no proof, so it is not reported to the user as a change.
+ * a new timeline. It is no proof, so it is not reported to the user as a change, and it does not
+ * overrule the writer, which may have seen backups or changes that have since been pruned.
  */
 function mayBeRestored(history: readonly Chain[], after: Manifest): boolean {
   const { manifest: before } = history.at(-1) as Chain;
+  if (after.timeline !== undefined && after.timeline === before.timeline) return false;
   return (
     compareLogs(logPositionOf(before), logPositionOf(after)) !== undefined &&
     isLater(after, before) &&

@@ -1,3 +1,5 @@
+import { readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { writeManifest } from '../../../src/tools/backup/catalog.js';
@@ -104,4 +106,30 @@ describe('pruning of a store whose timelines have no recorded numbers', () => {
     expect((await prune(site)).stderr).toMatch(/timeline 2 .*lower number.*it is locked/);
     expect(await oldestRevision(site)).toBeGreaterThan(1);
   });
+});
+
+it('a timeline stays whole without the backup that joined its parts', async () => {
+  const site = await Site.start();
+  const restoreInPlace = async (): Promise<void> => {
+    const path = site.newPath();
+    await site.member.save(path);
+    await site.restoreSnapshot(path);
+  };
+  const timelines = async () =>
+    jsonLines((await site.succeed(`backup list ${site.store} -w=json`)).stdout).map(
+      ({ timeline }) => timeline,
+    );
+  await site.member.put('/a', 'x');
+  await restoreInPlace();
+  await site.backUp();
+  for (const key of ['/b', '/c', '/d']) await site.member.put(key, 'x');
+  const { name } = JSON.parse((await site.backUp('-w=json')).stdout);
+  // This restore drops nothing, but leaves a Raft log that is too short for the revisions above.
+  await restoreInPlace();
+  await site.member.del('/none');
+  await site.backUp();
+  expect(await timelines()).toEqual([1, 1, 1]);
+  for (const file of await readdir(site.store))
+    if (file.startsWith(name)) await rm(join(site.store, file));
+  expect(await timelines()).toEqual([1, 1]);
 });
