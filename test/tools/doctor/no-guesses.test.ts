@@ -1,9 +1,10 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { Facts } from '../../../src/tools/doctor/facts.js';
 import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
 import type { SettingsFacts } from '../../../src/tools/doctor/start-facts.js';
-import { recordedText } from '../../interop/outages/recordings.js';
+import { recordedLogs, recordedText } from '../../interop/outages/recordings.js';
 import { cluster, server } from './facts.js';
+import { logsIn } from './server-logs.js';
 
 it.each([
   ['kube-apiserver', false],
@@ -36,4 +37,22 @@ it('an image is named only if another member has it', () => {
   const image = { name: 'etcd:3.5.21-debian-12-r5', file: 'b.yaml', line: 1 };
   const other = { ...own, image, version: '3.5.21', settings: [], directory: undefined };
   expect(step(own, other)?.change?.value).toBe(image.name);
+});
+
+describe('an empty directory without settings, while one member is down', () => {
+  const stepsOf = (facts: Facts) =>
+    JSON.stringify(diagnose(facts).find(({ id }) => id === 'data-emptied')?.next);
+
+  it("is not taken for that member's, because it may be a newcomer's", () => {
+    const facts: Facts = JSON.parse(recordedText('volume-lost'));
+    const steps = stepsOf({ ...facts, settings: undefined, logs: [] });
+    expect(steps).toContain('--settings=FILE');
+    expect(steps).not.toContain('member remove');
+  });
+
+  it("is that member's if its log says so", () => {
+    const facts: Facts = JSON.parse(recordedText('volume-lost'));
+    const logs = Object.values(recordedLogs('volume-lost')).flatMap((log) => logsIn(log));
+    expect(stepsOf({ ...facts, settings: undefined, logs })).toContain('member remove');
+  });
 });

@@ -83,8 +83,10 @@ export const failedJoin: SubjectRule = (subject, facts) => {
  * Says whether an empty directory is known to be the member's. A file of settings does not show what
  * starts etcd: a flag may override its path, or the path may be that of a container.
  */
-function usesDirectory({ name, settings, directory, log }: Subject, facts: Facts): Premise {
-  const isPartial = settings?.form === 'variables' || settings?.form === 'configuration';
+function usesDirectory(subject: Subject, facts: Facts): Premise {
+  const { name, settings, directory, log } = subject;
+  if (settings === undefined) return usesDirectoryByLog(subject, facts);
+  const isPartial = settings.form === 'variables' || settings.form === 'configuration';
   // Even a failed start creates the subdirectory `member`.
   const hasStartedThere =
     !directory?.lacksMemberDirectory || (log && failureOf(log))?.kind === 'bootstrapped';
@@ -96,6 +98,25 @@ function usesDirectory({ name, settings, directory, log }: Subject, facts: Facts
     check: {
       ...check,
       text: `Find its real path in the unit or the container's volumes. ${check.text}`,
+    },
+  };
+}
+
+/**
+ * Without settings, an empty directory is given to the only member that is down (`subjects.ts`). But
+ * it may be that of a newcomer, so only the member's log can confirm the loss.
+ */
+function usesDirectoryByLog({ name, directory, log }: Subject, facts: Facts): Premise {
+  const hasFailedWithoutData = log !== undefined && failureOf(log)?.kind === 'bootstrapped';
+  const path = directory?.path ?? 'DATA_DIR';
+  const hasStartedThere = log?.settings['data-dir'] === path && !directory?.lacksMemberDirectory;
+  if (hasFailedWithoutData || hasStartedThere) return OBSERVED;
+  return {
+    basis: 'assumed',
+    claim: `that ${path} is the data directory of ${name}`,
+    check: {
+      text: `Run the doctor again with the settings of ${name}, which name its data directory`,
+      command: commandLine(['etcdkit', 'doctor', '--settings=FILE', ...facts.connectionFlags]),
     },
   };
 }
