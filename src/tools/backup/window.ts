@@ -90,10 +90,13 @@ export function unbrokenSpans(
     if (limit !== undefined) return { spans: spans.slice(at), limit };
   }
   const [oldest] = spans;
-  const before = oldest && inventory.spans[inventory.spans.indexOf(oldest) - 1];
-  if (before !== undefined) return { spans, limit: gapText(before, oldest) };
-  const damage = oldest && lostBackupText(inventory, undefined, oldest);
-  return { spans, limit: damage ?? 'there is no earlier backup' };
+  return { spans, limit: (oldest && gapBefore(inventory, oldest)) ?? 'there is no earlier backup' };
+}
+
+/** Says what precedes a span; undefined if the store has nothing older. */
+function gapBefore(inventory: Inventory, span: Span): string | undefined {
+  const before = inventory.spans[inventory.spans.indexOf(span) - 1];
+  return before ? gapText(before, span) : lostBackupText(inventory, undefined, span);
 }
 
 /** Returns the last spans of a cluster, back to the latest gap within one of its timelines. */
