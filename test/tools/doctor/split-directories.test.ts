@@ -46,3 +46,13 @@ it.each([
 ])('%s is no problem', (_, directories) => {
   expect(verdictsOn(...directories)).toEqual([]);
 });
+
+it('keys that differ across a split are no corruption, but those within a side are', () => {
+  const [across, within] = ['m2 and m3 differ', 'm1 and m2 differ'];
+  const forced = directory(3, { ...ALONE, lastIndex: 25, revision: 9, differences: [across] });
+  const verdicts = verdictsOn(FIRST, { ...SECOND, differences: [across] }, forced);
+  expect(verdicts).toMatchObject([{ id: 'other-cluster' }]);
+  expect(verdictsOn(FIRST, { ...SECOND, differences: [across, within] }, forced)).toContainEqual(
+    expect.objectContaining({ id: 'data-differs', evidence: [within] }),
+  );
+});

@@ -14,6 +14,7 @@ import { rejoinProcedure } from '../rejoin-steps.js';
 import { subjectsOf } from '../subjects.js';
 import { type DraftVerdict, OBSERVED, type Rule } from '../verdict.js';
 import { oldDamage, recovery, salvageable } from './recovery.js';
+import { isExplainedBySplit } from './split-directories.js';
 
 /** Size of a log segment file. etcd preallocates each segment. */
 const SEGMENT_BYTES = 64_000_000;
@@ -118,7 +119,8 @@ function faultOfData(facts: Facts, directory: DirectoryFacts): readonly DraftVer
       },
     ];
   }
-  if (differences.length > 0) return [divergence(facts, directory, differences)];
+  const unexplained = differences.filter((each) => !isExplainedBySplit(facts, each));
+  if (unexplained.length > 0) return [divergence(facts, directory, unexplained)];
   return oldDamage(facts, directory);
 }
 

@@ -30,7 +30,18 @@ interface Split {
 
 type Group = readonly [Startable, ...Startable[]];
 
-export const splitDirectories: Rule = (facts) => {
+export const splitDirectories: Rule = (facts) =>
+  splitsOf(facts).map((split) => verdictOf(facts, split));
+
+/**
+ * Whether a difference in keys is with a directory that has left the cluster. That is no corruption,
+ * and only the user can choose which side to keep.
+ */
+export function isExplainedBySplit(facts: Facts, difference: string): boolean {
+  return splitsOf(facts).some(({ outsider }) => outsider.differences?.includes(difference));
+}
+
+function splitsOf(facts: Facts): readonly Split[] {
   if (facts.clusterId !== undefined) return [];
   const all = facts.directories.filter(isStartable);
   const splits: Split[] = [];
@@ -48,8 +59,8 @@ export const splitDirectories: Rule = (facts) => {
       }
     }
   }
-  return splits.map((split) => verdictOf(facts, split));
-};
+  return splits;
+}
 
 function isStartable(directory: DirectoryFacts): directory is Startable {
   return directory.self !== undefined && directory.damage.length === 0 && !directory.isRemoved;
