@@ -30,6 +30,8 @@ export interface Keyspace {
   readonly currentRevision: number;
   /** Revision of the last compaction, even an unfinished one; -1 if there was none. */
   readonly compactRevision: number;
+  /** Revision of the last compaction that has removed all its rows; -1 if there was none. */
+  readonly finishedCompactRevision: number;
 }
 
 /** @throws DatabaseDamage, DatabaseRowError */
@@ -46,6 +48,7 @@ export async function openKeyspace(database: Database): Promise<Keyspace> {
     userKeyOf: (row) => userKeyOf(database.path, row),
     currentRevision: Math.max(1, last, finished, scheduled),
     compactRevision: Math.max(finished, scheduled),
+    finishedCompactRevision: finished,
   };
 }
 

@@ -1,6 +1,6 @@
 /** Between two backups of a compacting cluster, a restore may leave no trace. */
 
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { cp, readdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { decodeManifest, encodeManifest } from '../../../src/tools/backup/manifest.js';
@@ -43,6 +43,11 @@ async function removeSampledRows({ store }: Site): Promise<void> {
   }
 }
 
+async function timelinesOfBackups(site: Site): Promise<number[]> {
+  const { stdout } = await site.succeed(`backup list ${site.store} -w=json`);
+  return jsonLines(stdout).map(({ timeline }) => timeline);
+}
+
 const READS = [
   'get /k --rev=4 --context=prod',
   'get / --prefix --rev=4 --context=prod',
@@ -59,6 +64,38 @@ describe.each([false, true])('(public key: %s)', (isEncrypted) => {
     await site.backUp();
     for (const line of [...READS, 'history /k --from=STORE'])
       expect((await site.run(line)).stderr, line).toMatch(UNPROVEN);
+  });
+
+  it('a put at a revision that the previous backup had compacted shows a restore', async () => {
+    const site = await Site.start(isEncrypted);
+    for (const value of ['shared', 'replaced', 'stored']) await site.member.put('/k', value);
+    await site.backUp();
+    await site.member.client.kv.compact({ revision: 4, physical: true });
+    await site.backUp();
+    await site.restore('--rev=2');
+    await site.member.put('/new', 'only after the restore');
+    await overwriteAndCompact(site, '/k');
+    expect((await site.backUp()).stderr).toContain('the history has changed');
+    expect(await timelinesOfBackups(site)).toEqual([1, 1, 2]);
+    const { stdout } = await site.succeed('history / --prefix --context=prod');
+    expect(stdout).not.toMatch(/replaced|stored/);
+  });
+
+  it('a member that has not finished the same compaction stays on its timeline', async () => {
+    const site = await Site.start(isEncrypted);
+    const [fast, slow] = [site.newPath(), site.newPath()];
+    await site.replaceBy(fast);
+    for (const value of ['1', '2', '3', '4', '5']) await site.member.put('/k', value);
+    await site.member.stop();
+    await cp(fast, slow, { recursive: true });
+    await site.replaceBy(fast);
+    await site.member.client.kv.compact({ revision: 6, physical: true });
+    await site.backUp();
+    await site.replaceBy(slow, ['--compaction-batch-limit=1', '--compaction-sleep-interval=1h']);
+    await site.member.client.kv.compact({ revision: 6 });
+    await site.member.put('/k', '6');
+    expect((await site.backUp()).stderr).toBe('');
+    expect(await timelinesOfBackups(site)).toEqual([1, 1]);
   });
 
   it('no read warns if the last stored change is still in the cluster', async () => {
@@ -91,8 +128,7 @@ describe.each([false, true])('(public key: %s)', (isEncrypted) => {
       await overwriteAndCompact(site, '/k');
       expect((await site.backUp()).stderr).toBe('');
     }
-    const listed = await site.succeed(`backup list ${site.store} -w=json`);
-    expect(jsonLines(listed.stdout).map(({ timeline }) => timeline)).toEqual([1, 1, 1, 1]);
+    expect(await timelinesOfBackups(site)).toEqual([1, 1, 1, 1]);
     for (const line of [
       `backup list ${site.store}`,
       'backup verify STORE --drill',

@@ -23,7 +23,7 @@ import {
   timelinesOf,
 } from '../timelines.js';
 import { type NewBackup as NewSnapshot, predecessorsOf } from './predecessors.js';
-import { lastCreations, lastRows, matchSamples, RowSample } from './row-sample.js';
+import { hasCompactedPut, lastCreations, lastRows, matchSamples, RowSample } from './row-sample.js';
 import { changeRows, readProblem, type StoreReading } from './stored-rows.js';
 
 /*
@@ -160,6 +160,7 @@ async function compareWithSnapshot(
   const samples = [earlier, { ...earlier, row_sample: earlier.last_rows }];
   const matches = await matchSamples(fs, snapshot, samples, secret);
   if (matches.some(({ hasOtherRow }) => hasOtherRow)) return contradiction('a row differs');
+  if (await hasCompactedPut(fs, snapshot, earlier)) return contradiction('a compacted row is back');
   // HashKV, etcd's hash of the key history, is comparable only if the cluster was never compacted.
   const isComparable = earlier.hashKv !== undefined && earlier.compactRevision <= 0;
   const hash = isComparable ? await source.uncompactedHash?.(earlier.revision) : undefined;

@@ -5,10 +5,12 @@ import { createRevisionOf, keyOf, versionOf } from '../../../protocol/proto/hot/
 import type { Row } from '../../../storage/backend/backend.js';
 import {
   encodeRevisionKey,
+  isTombstoneKey,
   mainRevisionOf,
   subRevisionOf,
 } from '../../../storage/mvcc/revision-key.js';
 import { type DatabaseBucket, findBucket } from '../../../storage/offline/database.js';
+import { openKeyspace } from '../../../storage/offline/keyspace.js';
 import { openDatabase } from '../../files/database/database.js';
 import type { Manifest } from '../manifest.js';
 import type { Segment } from '../segments/segment.js';
@@ -137,14 +139,46 @@ export function compareSamples(one: Manifest, other: Manifest): HistoryEvidence[
 export async function lastRows(fs: Fs, snapshot: string, revision: number): Promise<Row[]> {
   const database = await openDatabase(fs, snapshot);
   try {
-    const bucket = await findBucket(database, 'key');
-    const rows: Row[] = [];
-    const oldest = Math.max(1, revision - LAST.revisions);
-    for (let main = revision; main > oldest && rows.length < LAST.rows; main--) {
-      const row = await rowAt(bucket, main, 0);
-      if (row !== undefined) rows.unshift(row);
-    }
-    return rows;
+    return await lastRowsIn(await findBucket(database, 'key'), revision);
+  } finally {
+    await database.close();
+  }
+}
+
+async function lastRowsIn(bucket: DatabaseBucket | undefined, revision: number): Promise<Row[]> {
+  const rows: Row[] = [];
+  const oldest = Math.max(1, revision - LAST.revisions);
+  for (let main = revision; main > oldest && rows.length < LAST.rows; main--) {
+    const row = await rowAt(bucket, main, 0);
+    if (row !== undefined) rows.unshift(row);
+  }
+  return rows;
+}
+
+/**
+ * Whether a snapshot has a put at a revision that {@link lastRows} has passed over in an earlier
+ * backup. In one history, a row that a compaction has removed does not come back.
+ */
+export async function hasCompactedPut(
+  fs: Fs,
+  snapshot: string,
+  { last_rows, revision, compactRevision }: Manifest,
+): Promise<boolean> {
+  if (last_rows === undefined) return false;
+  const listed = (last_rows.match(/\S+/g) ?? []).map((entry) => Number.parseInt(entry, 10));
+  // The search has ended there, so the manifest tells nothing about older revisions.
+  const oldest = listed.at(-LAST.rows) ?? 0;
+  const database = await openDatabase(fs, snapshot);
+  try {
+    const { bucket, finishedCompactRevision } = await openKeyspace(database);
+    // Each member removes the rows at its own pace.
+    if (finishedCompactRevision < compactRevision) return false;
+    return (await lastRowsIn(bucket, revision)).some(([key, value]) => {
+      const main = mainRevisionOf(key);
+      // Releases of etcd differ in when they remove deletions. The empty row of a bump is no put.
+      const isPut = !isTombstoneKey(key) && value.length > 0;
+      return isPut && main > oldest && !listed.includes(main);
+    });
   } finally {
     await database.close();
   }
