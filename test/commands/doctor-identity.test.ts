@@ -1,18 +1,20 @@
 /** Which servers and logs `doctor` takes to belong together. */
 
-import { cp, mkdir } from 'node:fs/promises';
+import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { assert, expect, it, onTestFinished } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { Client } from '../../src/client/client.js';
 import Doctor from '../../src/commands/doctor.js';
-import { startEtcd } from '../../src/testing.js';
+import { startCluster, startEtcd } from '../../src/testing.js';
 import { Omissions } from '../../src/tools/doctor/collect/omissions.js';
 import { kubeadmLogDirectories } from '../../src/tools/doctor/collect/pod-logs.js';
+import type { Verdict } from '../../src/tools/doctor/verdict.js';
 import { PATIENT_COMMAND } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 import { startRelay } from '../support/tcp-relay.js';
 import { tempDir } from '../support/temp-dir.js';
+import { until } from '../support/until.js';
 import { servingRun } from '../tools/doctor/server-logs.js';
 import { FORMS, stoppedMember } from '../tools/doctor/stopped-member.js';
 
@@ -52,6 +54,42 @@ it('copies of one member are separate clusters, and two addresses of one server 
     (await runCommand(Doctor, [one.endpoint, endpoint, PATIENT_COMMAND])).stdout;
   expect(await beside(other.endpoint)).toContain('separate clusters with the same member id');
   expect(await beside(relay.endpoint)).toContain('No problem found');
+});
+
+it('an empty directory leads to the repair once the settings that it asks for are given', async () => {
+  const cluster = await startCluster({ members: 3 });
+  onTestFinished(() => cluster.stop());
+  const client = new Client({ endpoints: [...cluster.endpoints] });
+  const { members } = await client.cluster.memberList().finally(() => client.close());
+  const [lost] = members;
+  assert(lost);
+  await cluster.members.find(({ name }) => name === lost.name)?.stop();
+  await until('the others have a leader', () => cluster.leader !== undefined);
+  const [empty, settings] = [await tempDir(), join(await tempDir(), 'etcd.service')];
+  const flags = {
+    name: lost.name,
+    'data-dir': empty,
+    'listen-client-urls': lost.clientURLs.join(),
+    'advertise-client-urls': lost.clientURLs.join(),
+    'listen-peer-urls': lost.peerURLs.join(),
+    'initial-advertise-peer-urls': lost.peerURLs.join(),
+    'initial-cluster': members.map(({ name, peerURLs }) => `${name}=${peerURLs}`).join(),
+  };
+  await writeFile(settings, FORMS.unit(flags));
+  const advisedCommands = async (argv: string[]) => {
+    const { stdout } = await runCommand(Doctor, [...argv, PATIENT_COMMAND, '-w=json']);
+    const verdicts: Verdict[] = JSON.parse(stdout).verdicts;
+    const steps = verdicts.find(({ id }) => id === 'data-emptied')?.next ?? [];
+    return steps.flatMap(({ command }) => command ?? []);
+  };
+  const [check = '', ...others] = await advisedCommands([
+    empty,
+    `--endpoints=${cluster.endpoints}`,
+  ]);
+  expect(others).toEqual([]);
+  expect(check).toMatch(/^etcdkit doctor --settings=FILE --endpoints=\S*127\.0\.0\.1/);
+  const repair = await advisedCommands(check.replace('FILE', settings).split(' ').slice(2));
+  expect(repair.join('\n')).toContain(`member remove ${lost.ID.toString(16)}`);
 });
 
 it('the list of founders is not corrected for one of them alone', async () => {

@@ -32,7 +32,7 @@ import {
   type Step,
   type SymptomRule,
 } from '../verdict.js';
-import { examineStep } from './log/authors.js';
+import { examineStep, runningMembersFlags } from './log/authors.js';
 import { replacementProcedure } from './recovery.js';
 
 /** Reports why a member without data does not join the members that run. */
@@ -116,7 +116,7 @@ function usesDirectoryByLog({ name, directory, log }: Subject, facts: Facts): Pr
     claim: `that ${path} is the data directory of ${name}`,
     check: {
       text: `Run the doctor again with the settings of ${name}, which name its data directory`,
-      command: commandLine(['etcdkit', 'doctor', '--settings=FILE', ...facts.connectionFlags]),
+      command: commandLine(['etcdkit', 'doctor', '--settings=FILE', ...runningMembersFlags(facts)]),
     },
   };
 }

@@ -108,10 +108,6 @@ export function examineStep(
   { name, directory }: Pick<Subject, 'name' | 'directory'>,
   facts: Facts,
 ): Step {
-  const endpoints =
-    answering(facts)
-      .map(({ endpoint }) => endpoint)
-      .join() || 'ALL_MEMBERS';
   return {
     text: `Run the doctor on the data directory of ${name}, or a copy of it, together with the running members. It then prints the repair with the least data loss`,
     // The path in a log may be that of a container.
@@ -119,10 +115,15 @@ export function examineStep(
       'etcdkit',
       'doctor',
       directory?.path ?? 'DATA_DIR',
-      `--endpoints=${endpoints}`,
-      ...facts.connectionFlags,
+      ...runningMembersFlags(facts),
     ]),
   };
+}
+
+/** Returns the flags with which the doctor examines the running members again. */
+export function runningMembersFlags(facts: Facts): string[] {
+  const endpoints = answering(facts).map(({ endpoint }) => endpoint);
+  return [`--endpoints=${endpoints.join() || 'ALL_MEMBERS'}`, ...facts.connectionFlags];
 }
 
 /** Returns the step that gives the doctor the logs of further members. */
