@@ -15,7 +15,7 @@ import { runCommand } from '../support/run-command.js';
 import { startRelay } from '../support/tcp-relay.js';
 import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
-import { servingRun } from '../tools/doctor/server-logs.js';
+import { servingRun, zap } from '../tools/doctor/server-logs.js';
 import { FORMS, stoppedMember } from '../tools/doctor/stopped-member.js';
 
 async function start(directory: string) {
@@ -88,8 +88,17 @@ it('an empty directory leads to the repair once the settings that it asks for ar
   ]);
   expect(others).toEqual([]);
   expect(check).toMatch(/^etcdkit doctor --settings=FILE --endpoints=\S*127\.0\.0\.1/);
-  const repair = await advisedCommands(check.replace('FILE', settings).split(' ').slice(2));
-  expect(repair.join('\n')).toContain(`member remove ${lost.ID.toString(16)}`);
+  const follow = (file: string) => advisedCommands(check.replace('FILE', file).split(' ').slice(2));
+  // A flag may override the path in a file of variables, so the doctor asks for the unit again.
+  await writeFile(`${settings}.env`, FORMS.variables(flags));
+  expect(await follow(`${settings}.env`)).toEqual([check]);
+  const log = join(await tempDir(), 'log');
+  const error = `member ${lost.ID.toString(16)} has already been bootstrapped`;
+  await writeFile(log, zap('fatal', 'discovery failed', { error }));
+  for (const file of [settings, `${settings}.env --log=${log}`])
+    expect((await follow(file)).join('\n'), file).toContain(
+      `member remove ${lost.ID.toString(16)}`,
+    );
 });
 
 it('the list of founders is not corrected for one of them alone', async () => {

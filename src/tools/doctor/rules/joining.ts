@@ -32,7 +32,7 @@ import {
   type Step,
   type SymptomRule,
 } from '../verdict.js';
-import { examineStep, runningMembersFlags } from './log/authors.js';
+import { runningMembersFlags } from './log/authors.js';
 import { replacementProcedure } from './recovery.js';
 
 /** Reports why a member without data does not join the members that run. */
@@ -91,14 +91,10 @@ function usesDirectory(subject: Subject, facts: Facts): Premise {
   const hasStartedThere =
     !directory?.lacksMemberDirectory || (log && failureOf(log))?.kind === 'bootstrapped';
   if (!isPartial || hasStartedThere) return OBSERVED;
-  const check = examineStep({ name, directory: undefined }, facts);
   return {
     basis: 'assumed',
     claim: `that ${name} uses ${directory?.path} of this machine`,
-    check: {
-      ...check,
-      text: `Find its real path in the unit or the container's volumes. ${check.text}`,
-    },
+    check: directoryCheck(name, facts),
   };
 }
 
@@ -114,10 +110,15 @@ function usesDirectoryByLog({ name, directory, log }: Subject, facts: Facts): Pr
   return {
     basis: 'assumed',
     claim: `that ${path} is the data directory of ${name}`,
-    check: {
-      text: `Run the doctor again with the settings of ${name}, which name its data directory`,
-      command: commandLine(['etcdkit', 'doctor', '--settings=FILE', ...runningMembersFlags(facts)]),
-    },
+    check: directoryCheck(name, facts),
+  };
+}
+
+/** Asks for the evidence that {@link usesDirectory} accepts. */
+function directoryCheck(name: string, facts: Facts): Step {
+  return {
+    text: `Run the doctor again with what starts ${name}: its systemd unit, manifest or Compose file, or the output of docker inspect. If there is none, add --log with the server log of a start that has failed`,
+    command: commandLine(['etcdkit', 'doctor', '--settings=FILE', ...runningMembersFlags(facts)]),
   };
 }
 
