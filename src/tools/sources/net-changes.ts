@@ -34,7 +34,7 @@ export class OtherHistoryError extends ToolError {
 
   constructor(one: string, other: string, reason: string) {
     super('failed', `${one} and ${other} are not one history: ${reason}`, {
-      hint: 'they are from two clusters, or from before and after a restore; "history", "diff" and "undelete" read either one with --from. After a restore, the next backup joins the cluster with its store again',
+      hint: 'they are from two clusters, or from before and after a restore; "history", "diff" and "undelete" read either one with --from. If no backup was made since a restore, the next one usually joins the cluster with its store again',
     });
   }
 }
