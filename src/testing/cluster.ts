@@ -255,7 +255,8 @@ export class Cluster implements FaultTarget {
   }
 
   async #newDirectory(): Promise<string> {
-    const directory = await temporaryDirectory('etcdkit-testing-');
+    // A member may use all of its disk, here as anywhere.
+    const directory = await temporaryDirectory('etcdkit-testing-', { leavesRoom: false });
     this.#cleanups.add(() => directory.remove());
     return directory.path;
   }

@@ -1,4 +1,5 @@
 import { errnoError } from '../../src/base/platform/errno.js';
+import type { DiskSpace } from '../../src/base/platform/files/fs.js';
 import {
   applyChange,
   type DirectoryChange,
@@ -68,6 +69,11 @@ export class SimulatedFs extends MemoryFs {
    */
   limitSpace(bytes: number): void {
     this.#capacity = this.usedBytes() + bytes;
+  }
+
+  async diskSpace(): Promise<DiskSpace | undefined> {
+    if (this.#capacity === Number.POSITIVE_INFINITY) return undefined;
+    return { freeBytes: this.#freeBytes(), totalBytes: this.#capacity };
   }
 
   /** Memory used by file contents, in bytes. */

@@ -40,7 +40,7 @@ export async function snapshotOutput(path: string, terminal: Terminal): Promise<
     kind: 'snapshot',
     isStdout: false,
     write: (chunks) =>
-      withWholeFile(nodeFs, path, { isNew }, async (file) => {
+      withWholeFile(nodeFs, path, { isNew, leavesRoom: true }, async (file) => {
         for await (const chunk of chunks) await file.write([chunk]);
       }),
   };

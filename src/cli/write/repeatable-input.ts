@@ -1,7 +1,8 @@
 import { createReadStream } from 'node:fs';
-import { appendFile, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isSystemError } from '../../base/platform/errno.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import {
   type TemporaryDirectory,
   temporaryDirectory,
@@ -45,7 +46,8 @@ export async function withRepeatableInput(
       }
       if (total - moved <= maxMemoryBytes) continue;
       directory ??= await temporaryDirectory('etcdkit-import-');
-      await appendFile(join(directory.path, 'input'), Buffer.concat(chunks));
+      const file = await nodeFs.open(join(directory.path, 'input'), { write: true, create: true });
+      await file.write(chunks, moved).finally(() => file.close());
       chunks = [];
       moved = total;
     }

@@ -1,6 +1,8 @@
 import type { DatabaseOptions, RootDatabaseOptions } from 'lmdb';
 import { EMPTY_BYTES, type KeyText, keyBytes, keyText, writeKeyText } from '../../base/bytes.js';
 import type { Gauge } from '../../base/metrics.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { isInGuardedDirectory, RoomGuard } from '../../base/platform/files/room.js';
 import { SyncFile } from '../../base/platform/files/sync-file.js';
 import { addressSpaceLimit, freeAddressSpace } from '../../base/platform/process/address-space.js';
 import { nextTurn, sleep, withRealImmediate } from '../../base/platform/time/real-timers.js';
@@ -102,6 +104,8 @@ export class LmdbEnvironment {
   readonly #root: LmdbRoot;
   readonly #options: LmdbEnvironmentOptions;
   readonly #hasAddressLimit = addressSpaceLimit() !== undefined;
+  /** Only a temporary database has one. LMDB's writes do not pass through `Fs`. */
+  readonly #guard: RoomGuard | undefined;
   /** Reads pages directly. */
   readonly #file: SyncFile;
   readonly #tables: LmdbTables;
@@ -147,6 +151,7 @@ export class LmdbEnvironment {
     this.#root = root;
     this.#file = file;
     this.#options = options;
+    this.#guard = isInGuardedDirectory(file.path) ? new RoomGuard(nodeFs, file.path) : undefined;
     const digests = digestsOf(root, file);
     this.#tables = mapBuckets((bucket) => root.openDB(bucket, TABLE_OPTIONS));
     this.#feeder = new LmdbFeeder(this.#tables, digests);
@@ -176,6 +181,7 @@ export class LmdbEnvironment {
    */
   async write(batch: WriteBuffer): Promise<void> {
     const feeder = this.#feeder;
+    if (this.#guard !== undefined) await this.#guard.take(batch.bytes);
     this.#requireRoom(batch.bytes, batch.operations);
     feeder.findEnd(() => this.readPages());
     const ahead = rowsAhead(batch, feeder.lastKey);
@@ -224,6 +230,7 @@ export class LmdbEnvironment {
     for (const { rows } of batches) {
       for (const [key, value] of rows) bytes += key.length + value.length;
     }
+    if (this.#guard !== undefined) await this.#guard.take(bytes);
     this.#requireRoom(bytes, 0);
     this.#feeder.findEnd(() => this.readPages());
     const values = new WriteBuffer(this.#spare);

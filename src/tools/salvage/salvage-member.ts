@@ -6,6 +6,7 @@ import { type OperationOptions, runStep } from '../../base/operation.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { realPathOf } from '../../base/platform/files/ownership.js';
 import { missingDirectories } from '../../base/platform/files/paths.js';
+import { guardDirectory } from '../../base/platform/files/room.js';
 import { publishFile } from '../../base/platform/files/whole-file.js';
 import { acquireDirectoryLock } from '../../base/platform/locks/directory-lock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
@@ -254,6 +255,7 @@ async function scratchDirectory({ fs, to }: SalvageOptions, cleanups: CleanupSta
   // A run that was killed has left its files.
   await fs.removeTree(scratch);
   await fs.makeDirectory(scratch, { mode: 0o700 });
+  cleanups.add(guardDirectory(scratch));
   return scratch;
 }
 

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { KeyText } from '../../base/bytes.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { requireRoom } from '../../base/platform/files/room.js';
 import { fileChunks } from '../../storage/file-chunks.js';
 import {
   type Database,
@@ -264,6 +265,7 @@ async function copyFile(fs: Fs, from: string, to: string, bytes: number): Promis
   try {
     const target = await fs.open(to, { write: true, create: true, truncate: true });
     try {
+      await requireRoom(fs, to, Math.min(bytes, await source.size()));
       let written = 0;
       for await (const chunk of fileChunks(source, bytes)) {
         await target.write([chunk], written);

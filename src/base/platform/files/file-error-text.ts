@@ -1,5 +1,6 @@
 import { errorMessage, isError } from '../../errors.js';
 import { errorCodeOf, isSystemError } from '../errno.js';
+import { NoRoomError } from './no-room.js';
 
 const SYSTEM_TEXTS: Readonly<Record<string, string>> = {
   ENOENT: 'no such file or directory',
@@ -35,7 +36,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
 /** Returns Go's text for a failed file operation: `open <path>: no such file or directory`. */
 export function fileErrorText(operation: string, path: string, error: unknown): string {
   const cause = SYSTEM_TEXTS[errorCodeOf(error)] ?? errorMessage(error);
-  return `${operation} ${path}: ${cause}`;
+  return `${operation} ${path}: ${cause}${error instanceof NoRoomError ? error.details : ''}`;
 }
 
 /**

@@ -24,6 +24,13 @@ export interface FileStat {
   readonly mode: number;
 }
 
+/** Result of {@link Fs.diskSpace}. */
+export interface DiskSpace {
+  /** Without the blocks that only root may use. */
+  readonly freeBytes: number;
+  readonly totalBytes: number;
+}
+
 /** Who may use a file. */
 export interface FileAccess {
   readonly uid: number;
@@ -108,6 +115,9 @@ export interface Fs {
    * reports this.
    */
   availableBytes?(path: string): Promise<number>;
+  /** Returns the space on the disk of a directory, or undefined if its file system does not tell. */
+  diskSpace?(directory: string): Promise<DiskSpace | undefined>;
+  diskSpaceSync?(directory: string): DiskSpace | undefined;
   /**
    * Returns where the bytes for `path` belong: in the file at the end of its symbolic links, or in
    * a pipe or a device. A file system that has only regular files does not have this method.

@@ -4,10 +4,12 @@ import { dirname, resolve } from 'node:path';
 import { isErrno } from '../errno.js';
 import { IS_LINUX, IS_WINDOWS } from '../system.js';
 import { giveToOwner } from './directory-owner.js';
+import { diskSpace, diskSpaceSync } from './disk-space.js';
 import type { FileAccess, FileHandle, FileStat, Fs, OpenOptions } from './fs.js';
 import { readPipe } from './pipes.js';
 import { placeOf, setAccess } from './places.js';
 import { removeAtExit } from './removal-at-exit.js';
+import { guardFile, isInGuardedDirectory } from './room.js';
 import { readFully } from './sync-file.js';
 import { syncHandle } from './sync-handle.js';
 import { retryWhileInUse, syncWindowsDirectory } from './windows-files.js';
@@ -34,7 +36,8 @@ export const nodeFs: Fs = {
   async open(path, options) {
     const descriptor = await openDescriptor(path, options);
     const syncsAfterWrite = options.durableWrites === true && !HAS_DURABLE_WRITES;
-    return new NodeFileHandle(path, descriptor, syncsAfterWrite);
+    const file = new NodeFileHandle(path, descriptor, syncsAfterWrite);
+    return options.write && isInGuardedDirectory(path) ? guardFile(nodeFs, file) : file;
   },
 
   async readDirectory(path) {
@@ -48,6 +51,8 @@ export const nodeFs: Fs = {
   },
 
   rename: (from, to) => whenUnused(() => fsPromises.rename(from, to)),
+  diskSpace,
+  diskSpaceSync,
   placeOf,
   readPipe,
   giveToOwner,

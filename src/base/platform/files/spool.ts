@@ -4,10 +4,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { errorMessage } from '../../errors.js';
 import { ToolError } from '../../tool-error.js';
+import { NoRoomError } from './no-room.js';
+import { nodeFs } from './node-fs.js';
+import { RoomGuard } from './room.js';
 import { readFully } from './sync-file.js';
 
 /** Keeps blocks of bytes for later: the first in memory, and the rest in a temporary file. */
 export class Spool {
+  readonly #path = join(tmpdir(), `etcdkit-spool-${randomUUID()}`);
+  readonly #guard = new RoomGuard(nodeFs, this.#path);
   #freeMemoryBytes: number;
   #descriptor: number | undefined;
   #fileBytes = 0;
@@ -39,18 +44,19 @@ export class Spool {
 
   #append(block: Buffer): number {
     try {
+      this.#guard.takeSync(block.length);
       if (this.#descriptor === undefined) {
-        const path = join(tmpdir(), `etcdkit-spool-${randomUUID()}`);
-        this.#descriptor = openSync(path, 'ax+', 0o600);
+        this.#descriptor = openSync(this.#path, 'ax+', 0o600);
         // Without a name, the file disappears in whatever way the process ends.
-        unlinkSync(path);
+        unlinkSync(this.#path);
       }
       writeFileSync(this.#descriptor, block);
       this.#fileBytes += block.length;
       return this.#descriptor;
     } catch (cause) {
       const message = `a temporary file cannot be written: ${errorMessage(cause)}`;
-      throw new ToolError('io', message, { cause, hint: 'TMPDIR says where it is written' });
+      const hint = cause instanceof NoRoomError ? undefined : 'TMPDIR says where it is written';
+      throw new ToolError('io', message, { cause, hint });
     }
   }
 }

@@ -2,6 +2,7 @@ import { dirname } from 'node:path';
 import { errnoError, isErrno, isSystemError } from '../errno.js';
 import type { FileAccess, FileHandle, Fs } from './fs.js';
 import { newPartPath, removeAbandonedParts } from './part-files.js';
+import { guardFile, isInGuardedDirectory } from './room.js';
 import { Writeback } from './writeback.js';
 
 /** Reads a small file, which may be a pipe, or its first `maxBytes`. */
@@ -31,6 +32,8 @@ export interface WholeFileOptions {
   readonly needsOwner?: boolean;
   /** The temporary name, for a caller that makes unique names and removes abandoned files itself. */
   readonly partPath?: string;
+  /** Fail with a `NoRoomError` before the disk is full. For backups and other large files. */
+  readonly leavesRoom?: boolean;
   readonly onWarning?: ((warning: string) => void) | undefined;
 }
 
@@ -86,6 +89,7 @@ export class WholeFile {
         mode: access === undefined ? (options.mode ?? 0o600) : 0o600,
       })
       .catch(renamingError(path));
+    if (options.leavesRoom && !isInGuardedDirectory(handle.path)) guardFile(fs, handle);
     return new WholeFile(fs, place.path, handle, { ...options, ...(access && { access }) });
   }
 

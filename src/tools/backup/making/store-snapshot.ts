@@ -182,7 +182,7 @@ async function fetchSnapshot(
   for await (const { blob, remainingBytes } of source.snapshot(signal)) {
     signal.throwIfAborted();
     growth.expectedBytes = file.size + blob.length + remainingBytes;
-    await file.write(blob);
+    await file.write(blob, remainingBytes);
     onProgress?.(file.size, growth.expectedBytes);
   }
   await file.complete();

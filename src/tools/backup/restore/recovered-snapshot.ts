@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { errorMessage } from '../../../base/errors.js';
 import { type OperationOptions, runStep } from '../../../base/operation.js';
-import { isErrno, isSystemError } from '../../../base/platform/errno.js';
+import { isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { removeIfPresent } from '../../../base/platform/files/whole-file.js';
@@ -326,13 +326,13 @@ async function unpack(target: BackupTarget, options: UnpackOptions): Promise<str
   try {
     if (manifest instanceof Error) throw manifest.refusal ?? new BackupDamage(manifest.message);
     const backup = { fs: nodeFs, store, file, manifest, keys, maxBytes, ...places };
-    await runStep('unpacking', options, (onProgress) =>
-      unpackBackup({ ...backup, onProgress }).catch((error: unknown) => {
-        throw isErrno(error, 'ENOSPC') ? fullDiskError(error, path, isKept) : error;
-      }),
-    );
+    await runStep('unpacking', options, (onProgress) => unpackBackup({ ...backup, onProgress }));
     return path;
   } catch (error) {
+    if (isSystemError(error) && error.code === 'ENOSPC')
+      throw new ToolError('io', fileErrorText('write', error.path ?? path, error), {
+        cause: error,
+      });
     if (error instanceof BackupKeyError) {
       const message = `the backup ${name} cannot be read: ${error.message}`;
       throw new ToolError('invalid-input', message, { cause: error });
@@ -341,17 +341,6 @@ async function unpack(target: BackupTarget, options: UnpackOptions): Promise<str
     const message = `the backup ${name} is damaged: ${error.message}`;
     throw new ToolError('failed', message, { cause: error, hint: await lostManifestHint(target) });
   }
-}
-
-/**
- * Names the file that did not fit. If that is a temporary file, says how to choose another disk.
- */
-function fullDiskError(cause: unknown, path: string, isKept: boolean): ToolError {
-  const full = (isSystemError(cause) && cause.path) || path;
-  const message = fileErrorText('write', full, cause);
-  if (isKept && full === path) return new ToolError('io', message, { cause });
-  const hint = 'the snapshot is unpacked in the temporary directory, which TMPDIR sets';
-  return new ToolError('io', message, { cause, hint });
 }
 
 /**

@@ -176,7 +176,7 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
     const path = this.locate(name);
     const partPath = this.temporaryPath(name);
     const file = await withStoreError('open', partPath, () =>
-      WholeFile.create(this.#options.fs, path, { partPath }),
+      WholeFile.create(this.#options.fs, path, { partPath, leavesRoom: true }),
     );
     return {
       write: (chunk) => withStoreError('write', path, () => file.write([chunk])),

@@ -2,6 +2,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { isError } from '../../../base/errors.js';
 import { PACKING_HEAD_BYTES, packingOf } from '../../../base/packing.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { requireRoom } from '../../../base/platform/files/room.js';
 import { FileAppender } from '../../../storage/file-appender.js';
 import { peek } from '../chunks.js';
 import { decompressed } from '../compression/compression.js';
@@ -61,6 +62,7 @@ export async function unpackBackup(options: UnpackOptions): Promise<void> {
   const { fs, manifest, keys, path, signal, onProgress } = options;
   const read: ReadSoFar = { bytes: 0, hash: createHash('sha256') };
   const total = manifest?.snapshotBytes;
+  if (total !== undefined) await requireRoom(fs, path, total);
   const output = await fs.open(path, { write: true, exclusive: true });
   const appender = new FileAppender(output, { syncsEarly: options.isKept });
   try {

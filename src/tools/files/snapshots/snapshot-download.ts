@@ -7,7 +7,7 @@ import { SnapshotChecksum, SnapshotSaveError } from './snapshot-save.js';
  */
 
 export interface SnapshotDestination {
-  write(chunk: Uint8Array): Promise<void>;
+  write(chunk: Uint8Array, remainingBytes: number): Promise<void>;
   /**
    * Called after the last chunk.
    * @throws SnapshotSaveError if the hash at the end of the snapshot is wrong
@@ -42,7 +42,7 @@ export async function downloadSnapshot(
     if (version === undefined) onBegin();
     version ??= response.version;
     size += response.blob.length;
-    await destination.write(response.blob);
+    await destination.write(response.blob, response.remainingBytes);
     onProgress?.(size, size + response.remainingBytes);
   }
   return { size, version: version ?? '' };

@@ -1,6 +1,7 @@
 import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
+import { requireRoom } from '../../../base/platform/files/room.js';
 import { WholeFile, type WholeFileOptions } from '../../../base/platform/files/whole-file.js';
 import { FileAppender } from '../../../storage/file-appender.js';
 import type { FileGrowth } from '../../../storage/file-growth.js';
@@ -34,11 +35,13 @@ export interface SnapshotFileOptions extends WholeFileOptions {
 export class SnapshotFile {
   readonly path: string;
   readonly partPath: string;
+  readonly #fs: Fs;
   readonly #file: WholeFile;
   readonly #appender: FileAppender;
   readonly #checksum: SnapshotChecksum | undefined;
 
-  private constructor(path: string, file: WholeFile, growth: FileGrowth | undefined) {
+  private constructor(fs: Fs, path: string, file: WholeFile, growth: FileGrowth | undefined) {
+    this.#fs = fs;
     this.path = path;
     this.partPath = file.partPath;
     this.#file = file;
@@ -55,12 +58,13 @@ export class SnapshotFile {
     path: string,
     options: SnapshotFileOptions = {},
   ): Promise<SnapshotFile> {
-    const file = await WholeFile.create(fs, path, options).catch((error: unknown) => {
+    const guarded = { ...options, leavesRoom: true };
+    const file = await WholeFile.create(fs, path, guarded).catch((error: unknown) => {
       const name = isErrno(error, 'EISDIR') ? path : `${path}.part`;
       const text = fileErrorText('open', name, error);
       throw new SnapshotSaveError(`could not open ${name} (${text})`, error);
     });
-    return new SnapshotFile(path, file, options.growth);
+    return new SnapshotFile(fs, path, file, options.growth);
   }
 
   /** The unfinished file as etcdctl's messages name it. */
@@ -78,10 +82,17 @@ export class SnapshotFile {
     return this.#file.handle;
   }
 
-  /** @throws SnapshotSaveError */
-  write(blob: Uint8Array): Promise<void> {
+  /**
+   * @param remainingBytes how much is still to come. A snapshot that cannot fit is refused at once
+   * @throws SnapshotSaveError
+   */
+  async write(blob: Uint8Array, remainingBytes = 0): Promise<void> {
+    if (this.size === 0 && !this.#file.isStream) {
+      const bytes = blob.length + remainingBytes;
+      await requireRoom(this.#fs, this.partPath, bytes).catch(this.#writeFailed);
+    }
     this.#checksum?.update(blob);
-    return this.#appender.append(blob).catch(this.#writeFailed);
+    await this.#appender.append(blob).catch(this.#writeFailed);
   }
 
   /**

@@ -2,6 +2,7 @@ import { dirname, join } from 'node:path';
 import { errorMessage } from '../../../base/errors.js';
 import { type OperationOptions, runStep } from '../../../base/operation.js';
 import { isSystemError } from '../../../base/platform/errno.js';
+import { NoRoomError } from '../../../base/platform/files/no-room.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
@@ -53,7 +54,9 @@ export async function unpackMember(
     const message = `${archive} cannot be unpacked: ${shownText(errorMessage(cause))}`;
     if (!isSystemError(cause) || cause.syscall === undefined)
       throw new ToolError('invalid-input', message, { cause });
-    throw new ToolError('io', message, { cause, hint: 'TMPDIR says where archives are unpacked' });
+    const hint =
+      cause instanceof NoRoomError ? undefined : 'TMPDIR says where archives are unpacked';
+    throw new ToolError('io', message, { cause, hint });
   }
   return unpacker.finish();
 }

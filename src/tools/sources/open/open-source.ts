@@ -284,7 +284,8 @@ class OpenedSource implements Source {
   async #keptDirectory(): Promise<TemporaryDirectory | undefined> {
     const { keptPrefix } = this.#request;
     if (keptPrefix === undefined) return undefined;
-    return temporaryDirectory(basename(keptPrefix), dirname(keptPrefix)).catch((error: unknown) => {
+    const parent = dirname(keptPrefix);
+    return temporaryDirectory(basename(keptPrefix), { parent }).catch((error: unknown) => {
       // If the directory cannot be created, the system's temporary directory is used. The caller
       // will then fail to write to the same parent directory, and its error names the path that the
       // user has given instead of a temporary one.
@@ -451,7 +452,7 @@ class OpenedSource implements Source {
       const file = await SnapshotFile.create(nodeFs, path);
       try {
         for await (const { blob, remainingBytes } of maintenance.snapshot({ signal })) {
-          await file.write(blob);
+          await file.write(blob, remainingBytes);
           report(file.size, file.size + remainingBytes);
         }
         await file.finish();

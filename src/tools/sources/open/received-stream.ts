@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { humanizeBytes } from '../../../base/go-format.js';
 import { runStep } from '../../../base/operation.js';
-import { isErrno, isSystemError } from '../../../base/platform/errno.js';
+import { isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { readStream } from '../../../base/platform/files/places.js';
@@ -39,11 +39,8 @@ export async function receiveStream(
     });
   } catch (cause) {
     if (!isSystemError(cause)) throw cause;
-    const hint = isErrno(cause, 'ENOSPC')
-      ? 'a pipe is copied into the temporary directory, which TMPDIR sets'
-      : undefined;
     const message = fileErrorText(cause.syscall ?? 'read', cause.path ?? shown, cause);
-    throw new ToolError('io', message, { cause, hint });
+    throw new ToolError('io', message, { cause });
   } finally {
     await copy.close();
   }

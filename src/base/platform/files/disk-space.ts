@@ -1,0 +1,27 @@
+import { type StatsFs, statfsSync } from 'node:fs';
+import { statfs } from 'node:fs/promises';
+import { isSystemError } from '../errno.js';
+import type { DiskSpace } from './fs.js';
+
+/** See `Fs.diskSpace`. */
+export function diskSpace(directory: string): Promise<DiskSpace | undefined> {
+  return statfs(directory).then(spaceOf, unlessRefused);
+}
+
+export function diskSpaceSync(directory: string): DiskSpace | undefined {
+  try {
+    return spaceOf(statfsSync(directory));
+  } catch (error) {
+    return unlessRefused(error);
+  }
+}
+
+/** ramfs, and FUSE file systems that do not implement the call, report a size of 0. */
+function spaceOf({ bavail, blocks, bsize }: StatsFs): DiskSpace | undefined {
+  return blocks === 0 ? undefined : { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+}
+
+/** Some file systems refuse the call. If the directory itself is unusable, the write says so. */
+function unlessRefused(error: unknown): undefined {
+  if (!isSystemError(error)) throw error;
+}
