@@ -1,8 +1,12 @@
 import { type Certificate, parseCertificate } from './certificate.js';
 
-/** Maximum number of cached certificates. The oldest one is removed first. */
-const MAX_CERTIFICATES = 1000;
+/**
+ * Maximum size of the cached certificates in DER, enough for about 1,000 usual ones. It is not a
+ * number, because anybody who can connect chooses their size. The oldest one is removed first.
+ */
+const MAX_CACHED_BYTES = 1024 * 1024;
 
+let cachedBytes = 0;
 const certificates = new Map<string, Certificate>();
 
 /**
@@ -16,8 +20,12 @@ export function recallCertificate(der: Buffer): Certificate {
   const known = certificates.get(key);
   if (known !== undefined) return known;
   const certificate = parseCertificate(der);
-  const [oldest] = certificates.keys();
-  if (certificates.size >= MAX_CERTIFICATES && oldest !== undefined) certificates.delete(oldest);
   certificates.set(key, certificate);
+  cachedBytes += key.length;
+  for (const oldest of certificates.keys()) {
+    if (cachedBytes <= MAX_CACHED_BYTES) break;
+    certificates.delete(oldest);
+    cachedBytes -= oldest.length;
+  }
   return certificate;
 }

@@ -1,0 +1,21 @@
+import { expect, it } from 'vitest';
+import { parseCertificates } from '../../../../src/protocol/tls/key-pair.js';
+import { recallCertificate } from '../../../../src/protocol/tls/x509/certificate-cache.js';
+import { TestAuthority } from '../../../support/certificates.js';
+import { tempDir } from '../../../support/temp-dir.js';
+
+it('keeps many usual certificates, but only a few large ones', async () => {
+  const authority = new TestAuthority(await tempDir());
+  /** Returns a function that recalls the certificate, or one with another end of its signature. */
+  const issue = (names: string[]) => {
+    const [issued] = parseCertificates(Buffer.from(authority.issue('any', { names }).certificate));
+    const start = issued?.raw.subarray(0, -1) ?? Buffer.alloc(0);
+    return (end: number) => recallCertificate(Buffer.concat([start, Buffer.from([end])]));
+  };
+  const [usual, large] = [issue(['localhost']), issue(['x'.repeat(60_000)])];
+  const first = usual(0);
+  for (let end = 1; end < 200; end++) usual(end);
+  expect(usual(0)).toBe(first);
+  for (let end = 0; end < 20; end++) large(end);
+  expect(usual(0)).not.toBe(first);
+});
