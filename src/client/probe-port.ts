@@ -1,9 +1,9 @@
-import type { X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import { type IncomingHttpHeaders, request } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { nodeClock } from '../base/platform/time/node-clock.js';
-import { presentedCertificates } from '../protocol/tls/x509/peer-certificates.js';
+import { presentedCertificates } from '../protocol/tls/presented-certificates.js';
 import type { Endpoint } from './endpoint.js';
 import type { ClientTlsOptions } from './transport/connection-options.js';
 import { dial, tunnelTo } from './transport/dial.js';
@@ -66,13 +66,13 @@ export async function probePort(
 
 function onCertificates(socket: Socket, listener: (chain: Probe['chain']) => void): void {
   if (!(socket instanceof TLSSocket)) return;
-  socket.once('secureConnect', () => listener(presentedCertificates(socket)));
+  const report = () =>
+    listener(presentedCertificates(socket).map((der) => new X509Certificate(der)));
+  socket.once('secureConnect', report);
   // With TLS 1.2, a server that refuses the client ends the handshake, and the closed socket no
   // longer has its certificates. The session's secret is the only event between the two.
   socket.on('keylog', (line) => {
-    if (line.toString('latin1').startsWith('CLIENT_RANDOM')) {
-      listener(presentedCertificates(socket));
-    }
+    if (line.toString('latin1').startsWith('CLIENT_RANDOM')) report();
   });
 }
 

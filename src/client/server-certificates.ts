@@ -1,9 +1,9 @@
-import type { X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import { TLSSocket } from 'node:tls';
 import { isError, toError } from '../base/errors.js';
 import { nodeEnvironment } from '../base/platform/process/node-environment.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
-import { presentedCertificates } from '../protocol/tls/x509/peer-certificates.js';
+import { presentedCertificates } from '../protocol/tls/presented-certificates.js';
 import { diagnosisText } from './diagnosis.js';
 import { type Endpoint, parseEndpoints } from './endpoint.js';
 import { diagnoseFailure, proxyFailure } from './failed-connection.js';
@@ -57,7 +57,7 @@ export async function serverCertificates(
     });
     if (!(socket instanceof TLSSocket)) throw new Error('not a TLS connection');
     return {
-      chain: presentedCertificates(socket),
+      chain: presentedCertificates(socket).map((der) => new X509Certificate(der)),
       problem: await problemOf(socket, endpoint, tls),
     };
   } catch (error) {

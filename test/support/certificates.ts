@@ -1,4 +1,4 @@
-import { generateKeyPairSync, type KeyObject, randomBytes } from 'node:crypto';
+import { createPublicKey, generateKeyPairSync, type KeyObject, randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { AsnConvert } from '@peculiar/asn1-schema';
@@ -63,14 +63,17 @@ export class TestAuthority {
   ) {
     this.#directory = directory;
     this.#name = name;
-    const pair = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-    this.#key = pair.privateKey;
+    this.#key = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
     this.caFile = join(directory, `${name}.pem`);
-    const signer = issuer ?? this;
+    writeFileSync(this.caFile, (issuer ?? this).certify(this, lifeMillis));
+  }
+
+  /** Returns a certificate for an authority, in PEM. One with two issuers is cross-signed. */
+  certify(authority: TestAuthority, lifeMillis = 48 * HOUR_MILLIS): string {
     const certificate = issueCertificate({
-      subject: { commonName: name },
-      publicKey: pair.publicKey,
-      issuer: { name: { commonName: signer.#name }, key: signer.#key },
+      subject: { commonName: authority.#name },
+      publicKey: createPublicKey(authority.#key),
+      issuer: { name: { commonName: this.#name }, key: this.#key },
       serial: newSerial(),
       notBeforeMillis: Date.now() - HOUR_MILLIS,
       notAfterMillis: Date.now() + lifeMillis,
@@ -79,7 +82,7 @@ export class TestAuthority {
       extendedKeyUsage: [],
       names: [],
     });
-    writeFileSync(this.caFile, pemText('CERTIFICATE', certificate));
+    return pemText('CERTIFICATE', certificate);
   }
 
   /** Issues a certificate for servers and clients and writes `<file>.pem` and `<file>-key.pem`. */

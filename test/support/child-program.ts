@@ -20,6 +20,10 @@ export async function buildChildProgram(source: string): Promise<ChildProgram> {
     bundle: true,
     platform: 'node',
     format: 'esm',
+    // Bundled packages of CommonJS require the modules of Node.js.
+    banner: {
+      js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url);",
+    },
     plugins: [
       {
         name: 'native-module',

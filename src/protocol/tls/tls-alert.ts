@@ -1,8 +1,9 @@
-import { createCipheriv, createHmac } from 'node:crypto';
+import { createCipheriv } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { setImmediate } from '../../base/platform/time/real-timers.js';
+import { APPLICATION_DATA_RECORD, type RecordKeys, recordKeys, TAG_BYTES } from './record-keys.js';
 import { CertificateError } from './x509/verify-certificate.js';
 
 /** TLS alerts about certificates (RFC 8446, section 6.2). */
@@ -10,27 +11,12 @@ const Alert = { badCertificate: 42, certificateExpired: 45, unknownCa: 48 } as c
 
 const FATAL = 2;
 const ALERT_RECORD = 21;
-const APPLICATION_DATA_RECORD = 23;
-const TAG_BYTES = 16;
-const NONCE_BYTES = 12;
 
 /** Maximum time to wait until the alert is sent, in milliseconds. */
 const MAX_SEND_MILLIS = 1000;
 
 /** Length of a session ticket record, which an OpenSSL server sends after the handshake. */
 const TICKET_RECORD_BYTES = 79;
-
-interface Suite {
-  readonly hash: 'sha256' | 'sha384';
-  readonly cipher: 'aes-128-gcm' | 'aes-256-gcm' | 'chacha20-poly1305';
-  readonly keyBytes: number;
-}
-
-const SUITES: Readonly<Record<string, Suite>> = {
-  TLS_AES_128_GCM_SHA256: { hash: 'sha256', cipher: 'aes-128-gcm', keyBytes: 16 },
-  TLS_AES_256_GCM_SHA384: { hash: 'sha384', cipher: 'aes-256-gcm', keyBytes: 32 },
-  TLS_CHACHA20_POLY1305_SHA256: { hash: 'sha256', cipher: 'chacha20-poly1305', keyBytes: 32 },
-};
 
 /**
  * Tells the other side of a connection that its certificate was rejected. Certificates are checked
@@ -97,20 +83,17 @@ export class RefusalAlert {
     // session tickets.
     const bytes = this.#side === 'client' ? 0 : this.#raw.bytesWritten - this.#writtenInHandshake;
     const sent = bytes / TICKET_RECORD_BYTES;
-    const { standardName } = this.#socket.getCipher();
-    const suite = Object.hasOwn(SUITES, standardName) ? SUITES[standardName] : undefined;
-    if (suite === undefined || !Number.isInteger(sent) || sent > 0xff) return undefined;
-    return encryptedAlert(suite, secret, sent, alert);
+    const keys = recordKeys(this.#socket, secret);
+    if (keys === undefined || !Number.isInteger(sent) || sent > 0xff) return undefined;
+    return encryptedAlert(keys, sent, alert);
   }
 
   /** Returns the secret that our side uses for encryption. */
-  #secret(): Buffer | undefined {
+  #secret(): string | undefined {
     const name = `${this.#side.toUpperCase()}_TRAFFIC_SECRET_0 `;
-    const line = this.#keyLog
+    return this.#keyLog
       .map((bytes) => bytes.toString('latin1'))
       .find((text) => text.startsWith(name));
-    const secret = line?.trim().split(' ')[2];
-    return secret === undefined ? undefined : Buffer.from(secret, 'hex');
   }
 }
 
@@ -128,29 +111,12 @@ function alertOf(error: Error): number {
   }
 }
 
-/** Encrypts a record that contains one alert (RFC 8446, sections 5.2 and 7.3). */
-function encryptedAlert(suite: Suite, secret: Buffer, sequence: number, alert: number): Buffer {
-  const { hash, cipher, keyBytes } = suite;
-  const nonce = expandLabel(hash, secret, 'iv', NONCE_BYTES);
-  nonce.writeUInt8(nonce.readUInt8(NONCE_BYTES - 1) ^ sequence, NONCE_BYTES - 1);
+/** Encrypts a record that contains one alert. */
+function encryptedAlert(keys: RecordKeys, sequence: number, alert: number): Buffer {
   const message = Buffer.from([FATAL, alert, ALERT_RECORD]);
   const header = Buffer.from([APPLICATION_DATA_RECORD, 3, 3, 0, message.length + TAG_BYTES]);
-  const key = expandLabel(hash, secret, 'key', keyBytes);
-  // The cast is needed because the types of node:crypto have no common type for these ciphers.
-  const encryption = createCipheriv(cipher as 'aes-128-gcm', key, nonce, {
-    authTagLength: TAG_BYTES,
-  });
+  const encryption = createCipheriv(...keys(sequence));
   encryption.setAAD(header, { plaintextLength: message.length });
   const encrypted = [encryption.update(message), encryption.final()];
   return Buffer.concat([header, ...encrypted, encryption.getAuthTag()]);
-}
-
-/**
- * HKDF-Expand-Label with an empty context (RFC 8446, section 7.1). `length` must not exceed the
- * length of the hash.
- */
-function expandLabel(hash: string, secret: Buffer, name: string, length: number): Buffer {
-  const label = Buffer.from(`tls13 ${name}`);
-  const info = Buffer.from([0, length, label.length, ...label, 0, 1]);
-  return createHmac(hash, secret).update(info).digest().subarray(0, length);
 }

@@ -8,6 +8,10 @@ import { type MemberUrl, splitHostPort } from '../../protocol/net/address.js';
 import { parseMemberUrl } from '../../protocol/net/urls.js';
 import { putInGoWords } from '../../protocol/tls/go-tls-errors.js';
 import {
+  recordHandshake,
+  UNCOMPRESSED_CERTIFICATES,
+} from '../../protocol/tls/presented-certificates.js';
+import {
   CertificateSource,
   type ReadFile,
   readNamed,
@@ -180,7 +184,9 @@ export class PeerAgents {
       key: pair?.key,
       ca: trusted?.pem ?? [],
       ciphers: ciphersForGoKeys(this.#ciphers),
+      secureOptions: UNCOMPRESSED_CERTIFICATES,
     });
+    recordHandshake(socket, 'server');
     const alert = new RefusalAlert(socket, raw, 'client');
     socket.on('error', putInGoWords);
     await this.#settled(socket, 'secureConnect');

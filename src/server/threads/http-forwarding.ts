@@ -2,7 +2,7 @@ import { type ClientRequest, request as openRequest, type RequestListener } from
 import { pipeline } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { MessageChannel } from 'node:worker_threads';
-import { presentedCertificates } from '../../protocol/tls/x509/peer-certificates.js';
+import { presentedCertificates } from '../../protocol/tls/presented-certificates.js';
 import { PortStream } from './port-stream.js';
 import type { FromConnectionThread } from './thread-messages.js';
 
@@ -12,7 +12,7 @@ export type Tell = (message: FromConnectionThread, transfer?: readonly object[])
 function openHttp(client: TLSSocket, tell: Tell): PortStream {
   const { port1, port2 } = new MessageChannel();
   const { remoteAddress, remotePort, authorized } = client;
-  const certificate = authorized ? presentedCertificates(client)[0]?.raw : undefined;
+  const certificate = authorized ? presentedCertificates(client)[0] : undefined;
   tell({ kind: 'http', port: port2, client: { remoteAddress, remotePort, certificate } }, [port2]);
   return new PortStream(port1);
 }

@@ -6,6 +6,7 @@ import type { Clock } from '../../../base/platform/time/clock.js';
 import { remoteAddressOf } from '../../net/address.js';
 import { handshakeErrorText, isCertificateAlert } from '../go-tls-errors.js';
 import type { UsableKeyPair } from '../key-pair.js';
+import { recordHandshake, UNCOMPRESSED_CERTIFICATES } from '../presented-certificates.js';
 import { RefusalAlert } from '../tls-alert.js';
 import { ciphersForGoKeys } from '../tls-ciphers.js';
 import { formatIp } from '../x509/ip-address.js';
@@ -118,6 +119,7 @@ export class TlsAcceptor {
       // that clients do present.
       rejectUnauthorized: isMutual,
     });
+    if (isMutual) recordHandshake(socket, 'client', raw);
     const alert = isMutual ? new RefusalAlert(socket, raw, 'server') : undefined;
     let isOver = false;
     const end = (reason: string): boolean => {
@@ -149,13 +151,17 @@ export class TlsAcceptor {
       raw.off('end', onClose);
       this.#verify(socket, visitor).then(
         () => {
-          if (socket.readableEnded) onClose();
           if (isOver) return;
           isOver = true;
           timer.cancel();
           socket.off('_tlsError', onError);
           socket.off('close', onClose);
           alert?.dispose();
+          if (socket.readableEnded) {
+            // The client has hung up after the handshake, so it was not rejected.
+            socket.destroy();
+            return;
+          }
           finishServerHandshake(socket);
           this.#logLateRefusal(socket, visitor);
           this.#options.onSecure(socket, raw);
@@ -231,6 +237,9 @@ function createContext(
     // Disable resumption: a resumed session does not present the certificate chain again.
     ...(clientAuthorities === undefined
       ? {}
-      : { ca: clientAuthorities.pem, secureOptions: constants.SSL_OP_NO_TICKET }),
+      : {
+          ca: clientAuthorities.pem,
+          secureOptions: constants.SSL_OP_NO_TICKET + UNCOMPRESSED_CERTIFICATES,
+        }),
   });
 }

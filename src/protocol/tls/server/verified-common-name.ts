@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import { presentedCertificates } from '../presented-certificates.js';
 import { recallCertificate } from '../x509/certificate-cache.js';
-import { presentedCertificates } from '../x509/peer-certificates.js';
 
 /**
  * Returns the common name of the client certificate that {@link TlsAcceptor} verified. With
@@ -13,5 +13,5 @@ import { presentedCertificates } from '../x509/peer-certificates.js';
 export function verifiedCommonName(socket: Socket | TLSSocket): string | undefined {
   if (!('encrypted' in socket) || !socket.authorized) return undefined;
   const [leaf] = presentedCertificates(socket);
-  return leaf && recallCertificate(leaf.raw).subject.commonName;
+  return leaf && recallCertificate(leaf).subject.commonName;
 }

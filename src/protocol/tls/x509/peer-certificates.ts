@@ -1,6 +1,6 @@
-import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { errorMessage } from '../../../base/errors.js';
+import { presentedCertificates } from '../presented-certificates.js';
 import type { Certificate } from './certificate.js';
 import { recallCertificate } from './certificate-cache.js';
 import type { CertificatePool } from './certificate-pool.js';
@@ -8,30 +8,8 @@ import { hostProblem } from './host-name.js';
 import { keyWeakness } from './signature.js';
 import { CertificatePurpose, verifyCertificate } from './verify-certificate.js';
 
-/** Maximum number of certificates read from one connection. No valid chain has this many. */
-const MAX_PRESENTED = 100;
 /** Maximum RSA key length. Checking signatures with longer keys would take too much time. */
 const MAX_RSA_BITS = 8192;
-
-const presented = new WeakMap<TLSSocket, readonly X509Certificate[]>();
-
-/**
- * Returns the certificates that the peer sent, in the order sent, starting with the peer's own.
- * Node.js returns the chain of a connection only once, so always use this function, which caches
- * the result.
- */
-export function presentedCertificates(socket: TLSSocket): readonly X509Certificate[] {
-  const known = presented.get(socket);
-  if (known !== undefined) return known;
-  const found: X509Certificate[] = [];
-  let next = socket.getPeerX509Certificate();
-  while (next !== undefined && found.length < MAX_PRESENTED) {
-    found.push(next);
-    next = next.issuerCertificate;
-  }
-  presented.set(socket, found);
-  return found;
-}
 
 /** How to verify the other side of a connection. */
 export interface PeerDemands {
@@ -70,7 +48,7 @@ export type PeerCertificates = readonly [Certificate, ...Certificate[]];
 export function verifyPeer(socket: TLSSocket, demands: PeerDemands): PeerCertificates {
   const { role, roots, allowsLocalhost = false, nowMillis } = demands;
   const isServer = role === 'server';
-  const [leaf, ...others] = presentedCertificates(socket).map(({ raw }) => {
+  const [leaf, ...others] = presentedCertificates(socket).map((raw) => {
     const certificate = read(raw, isServer);
     if (certificate.publicKey.rsaBits > MAX_RSA_BITS) {
       throw new Error(
