@@ -25,6 +25,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   'auth can-i': { 0: 'the access is allowed', 1: 'the access is denied, or an error' },
   'backup follow': {
     0: 'the command was stopped by a signal, and all changes that it had received are stored',
+    1: 'the changes are stored after a doubtful backup',
     2: 'the cluster did not answer at startup, or for the time of `--give-up-after`',
     6: 'the directory or bucket cannot be written',
   },
@@ -43,14 +44,14 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   },
   'backup run': {
     0: 'the backup is complete',
-    1: "the member's database is damaged",
+    1: "the member's database is damaged, or the backup is stored as doubtful",
     2: 'no endpoint can be backed up, or the member refuses the snapshot: with authentication on, the user needs the role `root`',
     5: 'the download ended early',
     6: 'the directory or bucket cannot be used, an old backup that is not locked cannot be removed, or the metrics cannot be written',
   },
   'backup verify': {
     0: 'all checked backups are valid',
-    1: 'a backup is damaged, there is no backup, or `--window` or `--max-age` is not met',
+    1: 'a backup is damaged or doubtful, there is no backup, or `--window` or `--max-age` is not met',
     3: 'a backup is encrypted, and the key is missing or wrong; or a file is not unpacked because of its format or size',
     6: 'a file cannot be read, or there is no space for temporary files',
   },

@@ -152,6 +152,7 @@ function lastCheckText(manifest: Manifest, chain: Chain | undefined, now: number
   const problem = problemOf(manifest) ?? changes_problem;
   if (problem !== undefined) return `damaged: ${problem}`;
   if (chain?.restorable === undefined) return 'archived';
+  if (manifest.doubt !== undefined) return `doubtful: ${manifest.doubt}`;
   if (drill_failure !== undefined) return `drill failed ${ageText(drill_failure.at, now)} ago`;
   const passed: string[] = [];
   if (drilledAt !== undefined) passed.push(`drilled ${ageText(drilledAt, now)} ago`);

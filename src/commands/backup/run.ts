@@ -31,6 +31,7 @@ import {
   type Compression,
   compressionOf,
 } from '../../tools/backup/compression/compression-kind.js';
+import { doubtFailure } from '../../tools/backup/doubt.js';
 import {
   type BackupEvent,
   type BackupJob,
@@ -255,8 +256,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   }
 
   /**
-   * Makes a backup. Returns the errors of the later steps, which store included files, write the
-   * metrics and remove old backups; the backup is complete in spite of them.
+   * Makes a backup. Returns its doubt, and the errors of the later steps, which store included files,
+   * write the metrics and remove old backups; the backup is complete in spite of them.
    */
   async #backUp(
     { origin, store, compression, keys, inclusion, retention, tags, metricsFile }: Plan,
@@ -265,7 +266,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   ): Promise<readonly unknown[]> {
     const isJson = this.requireFormat() === 'json';
     const progress = new ProgressLine(this.terminal, nodeClock, 'fetching snapshot');
-    const { laterFailures } = await makeBackup({
+    const { manifest, laterFailures } = await makeBackup({
       store,
       compression,
       keys,
@@ -283,7 +284,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       },
       record: (outcome) => recordOutcome(metricsFile, 'backup', outcome),
     }).finally(() => progress.end());
-    return laterFailures;
+    const doubt = doubtFailure(manifest);
+    return doubt === undefined ? laterFailures : [doubt, ...laterFailures];
   }
 
   #tell(event: BackupEvent, store: BackupStore, isJson: boolean): void {
@@ -309,6 +311,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       const chunks = packedSnapshot(source, keys, compressionOf(flags.compression), onProgress);
       for await (const chunk of chunks) await this.write(chunk);
     });
+    const doubt = doubtFailure({ name: 'on standard output', doubt: source.doubt });
+    if (doubt !== undefined) throw doubt;
   }
 }
 

@@ -126,10 +126,10 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
       else await this.write(`${backupLine(check, flags.drill)}\n`);
     }
     if (!flags.quiet) for (const note of limitations) this.terminal.error(`Note: ${note}\n`);
-    // The worst finding gives the exit code: 1 for damage, then 6 if the store has refused access
+    // The worst finding gives the exit code: 1 for damage or doubt, then 6 if the store has refused access
     // to a file, then 3 if an encrypted backup could not be read.
     if (alarm !== undefined) throw alarm;
-    if (states.has('damaged')) throw new CommandFailure(ExitCode.Error);
+    if (states.has('damaged') || states.has('doubtful')) throw new CommandFailure(ExitCode.Error);
     if (refusal !== undefined) throw new ToolError('io', refusal);
     if (states.has('unreadable')) {
       const hint = demand && '"backup list --max-age" checks the age alone, and needs no key';
@@ -189,8 +189,14 @@ function demandOf(window: string, maxAge: string): WindowDemand | undefined {
   };
 }
 
-/** The JSON field `isSound` for each result. It is null if the backup could not be checked. */
-const IS_SOUND = { sound: true, damaged: false, unreadable: null, refused: null } as const;
+/** The JSON field `isSound` for each result. It is null if the check cannot tell. */
+const IS_SOUND = {
+  sound: true,
+  damaged: false,
+  doubtful: null,
+  unreadable: null,
+  refused: null,
+} as const;
 
 function jsonOf({ name, part, state, ...facts }: BackupCheck): string {
   const result = { isSound: IS_SOUND[state], ...facts };
@@ -212,6 +218,7 @@ function textOf(check: BackupCheck, isDrilled: boolean): string {
 function resultText(check: BackupCheck, isDrilled: boolean): string {
   if (check.state === 'damaged')
     return `${check.part === 'at_rest' ? 'failed' : 'damaged'}: ${check.problem}`;
+  if (check.state === 'doubtful') return `doubtful: ${check.problem}`;
   if (check.state !== 'sound') return `not checked: ${check.problem}`;
   switch (check.part) {
     case 'snapshot': {

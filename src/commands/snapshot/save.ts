@@ -12,7 +12,9 @@ import { ProgressLine } from '../../cli/frame/terminal/progress-line.js';
 import { ToolLogger } from '../../cli/frame/terminal/tool-log.js';
 import { isJson } from '../../cli/reading.js';
 import type { Client } from '../../client/client.js';
+import { RpcError } from '../../protocol/proto/errors.js';
 import type { SnapshotResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { doubtOf } from '../../tools/backup/doubt.js';
 import {
   type DownloadedSnapshot,
   downloadSnapshot,
@@ -118,7 +120,19 @@ export default class SnapshotSave extends ClientCommand {
       took: formatGoMillis(nodeClock.monotonicMillis() - started),
       'etcd-version': version,
     });
+    await this.#warnOfDoubt(session, client);
     return version;
+  }
+
+  /** etcdctl saves a damaged member too, so neither a fault nor a refused status fails the command. */
+  async #warnOfDoubt(session: Session, client: Client): Promise<void> {
+    const doubt = await client.maintenance
+      .status({ ...session.deadline(), expected: 'any' })
+      .then(doubtOf, (error: unknown) => {
+        if (!(error instanceof RpcError)) throw error;
+      });
+    if (doubt === undefined) return;
+    this.terminal.error(`Warning: the snapshot is doubtful, and may have wrong data: ${doubt}\n`);
   }
 
   /** Downloads the snapshot while showing a progress bar. */

@@ -1,6 +1,7 @@
 import { errorMessage } from '../../base/errors.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
+import { doubtText } from '../../tools/backup/doubt.js';
 import { encryptionKeys } from '../../tools/backup/encryption/encryption-keys.js';
 import { type BackupEvent, makeBackup } from '../../tools/backup/making/make-backup.js';
 import { lastDrill, type Outcome } from '../../tools/backup/metrics/backup-metrics.js';
@@ -23,6 +24,7 @@ export type BackupReport =
   | { readonly kind: 'made'; readonly place: string; readonly revision: number }
   | { readonly kind: 'removed'; readonly count: number }
   | { readonly kind: 'not removed'; readonly reason: string }
+  | { readonly kind: 'doubtful'; readonly reason: string }
   | { readonly kind: 'warning'; readonly warning: string }
   | { readonly kind: 'backup' | 'drill'; readonly outcome: Outcome };
 
@@ -48,7 +50,7 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
       report(event);
     }
   };
-  const { laterFailures } = await makeBackup({
+  const { manifest, laterFailures } = await makeBackup({
     store,
     compression: config.compression,
     keys,
@@ -61,6 +63,8 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
     // The caller records failures, because it also sees those of this thread.
     record: (outcome) => outcome && report({ kind: 'backup', outcome }),
   });
+  // This is not thrown, because a retry would find the same fault.
+  if (manifest.doubt !== undefined) report({ kind: 'doubtful', reason: doubtText(manifest) });
   for (const error of laterFailures) report({ kind: 'not removed', reason: errorMessage(error) });
   const drill = await lastDrill(store).catch((error: unknown) => {
     report({ kind: 'warning', warning: `the last drill is unknown: ${errorMessage(error)}` });

@@ -143,6 +143,11 @@ export class LeaderBackups {
       logger.info('removed old backups', { count: report.count });
     } else if (report.kind === 'not removed') {
       logger.warn('failed to remove old backups', { error: report.reason });
+    } else if (report.kind === 'doubtful') {
+      logger.error('failed to make a sound backup', {
+        error: report.reason,
+        remedy: 'Make a sound member the leader with "etcdkit move-leader"',
+      });
     } else if (report.kind === 'warning') {
       logger.warn('check the backups', { warning: report.warning });
     } else {

@@ -1,13 +1,16 @@
 import { ETCD_VERSION } from '../../base/version.js';
 import type { LocalMember } from '../../member/local-member.js';
 import { openDatabaseImage } from '../../member/snapshots/database-image.js';
+import { statusErrors } from '../../member/status-errors.js';
 import { withHash } from '../../storage/snap/snapshot-checksum.js';
+import { doubtOf } from '../../tools/backup/doubt.js';
 import type { SnapshotPart, SnapshotSource } from '../../tools/backup/snapshot-source.js';
 
 /** Information about the member, in a form that can be sent to a worker thread. */
 export type SourceFacts = Omit<SnapshotSource, 'snapshot'>;
 
-export function sourceFacts({ cluster, term, store, quota }: LocalMember): SourceFacts {
+export function sourceFacts(member: LocalMember): SourceFacts {
+  const { cluster, term, store, quota } = member;
   return {
     clusterId: cluster.id,
     memberId: cluster.localMemberId,
@@ -15,6 +18,7 @@ export function sourceFacts({ cluster, term, store, quota }: LocalMember): Sourc
     raftTerm: term,
     revision: store.currentRevision,
     quotaBytes: quota.bytes,
+    doubt: doubtOf({ header: member.header(), errors: statusErrors(member) }),
   };
 }
 

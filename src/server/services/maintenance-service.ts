@@ -2,14 +2,12 @@ import { errorMessage } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { ETCD_VERSION } from '../../base/version.js';
 import { carryOutDowngrade } from '../../member/admin/downgrade-requests.js';
-import { alarmName } from '../../member/alarm/alarm-name.js';
 import type { LocalMember } from '../../member/local-member.js';
+import { statusErrors } from '../../member/status-errors.js';
 import type { RpcMethod } from '../../protocol/grpc/transport.js';
-import { etcdError } from '../../protocol/proto/errors.js';
 import {
   AlarmRequest,
   AlarmRequest_AlarmAction,
-  AlarmType,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import type { Callers } from './callers.js';
@@ -119,12 +117,4 @@ function status(member: LocalMember, following: Following | undefined) {
     errors: [...statusErrors(member), ...(following?.errors ?? [])],
     follow: following?.status,
   };
-}
-
-function statusErrors(member: LocalMember): string[] {
-  const errors = member.alarms
-    .list(AlarmType.NONE)
-    .map(({ memberID, alarm }) => `memberID:${memberID} alarm:${alarmName(alarm)}`);
-  if (member.leaderId === 0n) errors.unshift(etcdError('NoLeader').message);
-  return errors;
 }

@@ -1,6 +1,7 @@
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { isInFuture } from './backup-order.js';
 import { type CatalogEntry, type CatalogOptions, readCatalog } from './catalog.js';
+import { doubtText, isDoubtful } from './doubt.js';
 import type { Manifest } from './manifest.js';
 import { type Chain, chainOf, furthestOf } from './segments/chain.js';
 import { parseMark } from './segments/marks.js';
@@ -36,7 +37,7 @@ export interface Inventory {
   readonly chains: readonly Chain[];
   /** The same chains, grouped by timeline; see {@link timelinesOf}. */
   readonly timelines: readonly StoreTimeline[];
-  /** The ranges of revisions and times that can be restored, oldest first. */
+  /** The ranges of revisions and times that can be restored without doubt, oldest first. */
   readonly spans: readonly Span[];
   /** Stored changes whose backup has no usable manifest. */
   readonly orphans: readonly Segment[];
@@ -187,6 +188,12 @@ function traceOfChanges(
   if (segment === undefined) return undefined;
   const what = `the ${indexedFile(name) ? 'index' : 'checksum'} of ${segment.file}`;
   return { backup: segment.backup, revision: segment.end.revision, what };
+}
+
+/** Returns a warning if the backup that was made last is doubtful. */
+export function lastDoubtWarning({ chains }: Inventory): string | undefined {
+  const last = chains.at(-1);
+  return last && isDoubtful(last) ? doubtText(last.manifest) : undefined;
 }
 
 /** Returns a warning if a backup is dated in the future. */

@@ -150,6 +150,8 @@ export interface Manifest {
   readonly succeeds?: readonly string[] | undefined;
   /** Set if the member served keys of the v2 API, which no snapshot has. */
   readonly omits_v2_keys?: true | undefined;
+  /** The fault that the member was known to have, as a clause; see `doubt.ts`. */
+  readonly doubt?: string | undefined;
   /** The values of `--tag`; never empty. See `tags.ts`. */
   readonly tags?: readonly string[] | undefined;
   /** The archive of included files that was made with the backup, so that its loss shows. */

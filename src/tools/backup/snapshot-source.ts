@@ -5,6 +5,7 @@ import { errorText } from '../../client/errors.js';
 import type { HttpServer } from '../../client/http-request.js';
 import { type ClusterChoiceOptions, chooseCluster } from '../../client/one-cluster.js';
 import { isEtcdError, RpcError } from '../../protocol/proto/errors.js';
+import { doubtOf } from './doubt.js';
 import { servesV2Keys } from './v2-keys.js';
 
 /*
@@ -31,6 +32,8 @@ export interface SnapshotSource {
   readonly quotaBytes?: number | undefined;
   /** Whether the member serves keys of the v2 API. */
   readonly hasV2Keys?: boolean | undefined;
+  /** The fault that the member is known to have; see `doubt.ts`. */
+  readonly doubt?: string | undefined;
   /** What the user must know about a backup from this member. */
   readonly warning?: string | undefined;
   /**
@@ -63,8 +66,8 @@ export type SourceChoice =
   | { readonly failures: readonly { readonly endpoint: string; readonly error: unknown }[] };
 
 /**
- * Chooses the first member that is up to date, in the cluster that most endpoints serve. All
- * endpoints are asked at once.
+ * Chooses the first member that is up to date, in the cluster that most endpoints serve. One with a
+ * known fault is chosen only if there is no other. All endpoints are asked at once.
  * @throws ToolError if equally many endpoints serve different clusters
  */
 export async function chooseMember(options: SourceChoiceOptions): Promise<SourceChoice> {
@@ -86,6 +89,16 @@ export async function chooseMember(options: SourceChoiceOptions): Promise<Source
   const answeringFirst = candidates
     .filter(({ endpoint }) => cluster.endpoints.includes(endpoint))
     .sort((a, b) => rank(a.endpoint) - rank(b.endpoint));
+  const doubtful: { endpoint: string; source: SnapshotSource }[] = [];
+  const choose = async (endpoint: string, source: SnapshotSource): Promise<SourceChoice> => {
+    const passedOver = doubtful
+      .filter((other) => other.endpoint !== endpoint)
+      .map((other) => `${other.endpoint} is not backed up: ${other.source.doubt}`);
+    const warnings = [cluster.strayWarning, cluster.silenceWarning, ...passedOver, source.warning];
+    const warning = warnings.filter((text) => text !== undefined).join('; ') || undefined;
+    const hasV2Keys = await servesV2Keys({ ...options.http, endpoint }, source.serverVersion);
+    return { endpoint, source: { ...source, warning, hasV2Keys } };
+  };
   const failures = [];
   for (const { endpoint, answer } of answeringFirst) {
     try {
@@ -93,15 +106,14 @@ export async function chooseMember(options: SourceChoiceOptions): Promise<Source
       if (source.clusterId !== (cluster.clusterId ?? source.clusterId)) {
         throw new ToolError('failed', 'it serves a different cluster than the other endpoints');
       }
-      const warnings = [cluster.strayWarning, cluster.silenceWarning, source.warning];
-      const warning = warnings.filter((text) => text !== undefined).join('; ') || undefined;
-      const hasV2Keys = await servesV2Keys({ ...options.http, endpoint }, source.serverVersion);
-      return { endpoint, source: { ...source, warning, hasV2Keys } };
+      if (source.doubt === undefined) return await choose(endpoint, source);
+      doubtful.push({ endpoint, source });
     } catch (error) {
       failures.push({ endpoint, error });
     }
   }
-  return { failures };
+  const [first] = doubtful;
+  return first === undefined ? { failures } : choose(first.endpoint, first.source);
 }
 
 /**
@@ -142,6 +154,7 @@ export async function memberSource(
     raftTerm,
     revision: header?.revision,
     quotaBytes: dbSizeQuota || undefined,
+    doubt: doubtOf({ header, errors }),
     warning,
     async uncompactedHash(revision) {
       if (dbSize > MAX_HASHED_BYTES) return undefined;

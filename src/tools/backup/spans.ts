@@ -1,4 +1,5 @@
 import { isInFuture } from './backup-order.js';
+import { withoutDoubtful } from './doubt.js';
 import { keyText } from './manifest.js';
 import { HOUR, type Period, totalMillis, without } from './period.js';
 import { type Chain, completeMillis, firstRevisionOf, lastMillis } from './segments/chain.js';
@@ -40,7 +41,7 @@ export interface Span extends Period {
   readonly toRevision: number;
   /** The states of these periods can be chosen only by revision, as no times were recorded. */
   readonly untimed: readonly Period[];
-  /** The backups that have the states, without what is damaged or archived. */
+  /** The backups that have the states, without what is damaged, doubtful or archived. */
   readonly chains: readonly Chain[];
 }
 
@@ -52,7 +53,7 @@ export function spansOf(
   nowMillis: number,
 ): Span[] {
   return timelines.flatMap((timeline, history) => {
-    const chains = restorableChains(timeline);
+    const chains = withoutDoubtful(restorableChains(timeline));
     const place = new Map(chains.map((chain, at) => [chain, at]));
     const covered = new Map(coveredTimes(chains).map((each) => [each.chain, each]));
     return consecutive(chains).map((group) => {

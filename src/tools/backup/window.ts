@@ -1,5 +1,5 @@
 import { isInFuture } from './backup-order.js';
-import { hasLostEnd, type Inventory } from './inventory.js';
+import { hasLostEnd, type Inventory, lastDoubtWarning } from './inventory.js';
 import { DAY, isoText, lengthText } from './period.js';
 import type { Chain } from './segments/chain.js';
 import { gapText, type Span } from './spans.js';
@@ -38,7 +38,8 @@ export function windowProblems(
 ): string[] {
   const { spans, nowMillis } = inventory;
   const newest = spans.at(-1);
-  if (newest === undefined) return ['nothing can be restored'];
+  const doubt = lastDoubtWarning(inventory);
+  if (newest === undefined) return [doubt ?? 'nothing can be restored'];
   const { untilMillis } = newest;
   if (isInFuture(untilMillis, nowMillis)) {
     return [`the newest state is dated in the future, ${isoText(untilMillis)}: a clock is wrong`];
@@ -46,9 +47,8 @@ export function windowProblems(
   const problems: string[] = [];
   const age = nowMillis - untilMillis;
   if (age > maxAgeMillis) {
-    problems.push(
-      `the newest state is ${lengthText(age)} old, more than ${lengthText(maxAgeMillis)}`,
-    );
+    const stale = `the newest state is ${lengthText(age)} old, more than ${lengthText(maxAgeMillis)}`;
+    problems.push(doubt === undefined ? stale : `${stale}; ${doubt}`);
   }
   if (windowMillis === 0) return problems;
   const current = inventory.timelines.at(-1) as StoreTimeline;

@@ -1,7 +1,7 @@
 import { counted } from '../../base/counted.js';
 import { errorMessage } from '../../base/errors.js';
 import { shownLocation } from '../../base/url-secrets.js';
-import { clockWarning, type Inventory } from '../backup/inventory.js';
+import { clockWarning, type Inventory, lastDoubtWarning } from '../backup/inventory.js';
 import { lastDrillOf, problemOf, type Verification } from '../backup/manifest.js';
 import { isoText, lengthText } from '../backup/period.js';
 import { inventoryWithin } from '../backup/stores/inventory-within.js';
@@ -104,7 +104,7 @@ function caveats(inventory: Inventory, clusterId: string | undefined): string[] 
   );
   if (damaged.length > 0)
     found.push(`${counted(damaged.length, 'backup is', 'backups are')} damaged or unreadable`);
-  return found.concat(clockWarning(inventory) ?? []);
+  return found.concat(lastDoubtWarning(inventory) ?? [], clockWarning(inventory) ?? []);
 }
 
 function drillText({ chains, nowMillis }: Inventory): string {

@@ -42,6 +42,8 @@ export interface ServerStatus {
   /** 0 if the server does not report its quota, as before etcd 3.6. */
   readonly quotaBytes?: number | undefined;
   readonly alarms: readonly { readonly memberId: string; readonly kind: AlarmKind }[];
+  /** Whether it reports that its database does not match its WAL. */
+  readonly isMismatched?: boolean;
   /** The other errors in its status, without the alarms and without "no leader". */
   readonly errors?: readonly string[] | undefined;
   /** Set only if the member belongs to a standby, which means that it runs with `--follow`. */

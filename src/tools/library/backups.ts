@@ -6,6 +6,7 @@ import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import { withTlsFiles } from '../../client/tls-files.js';
 import { COMPRESSIONS } from '../backup/compression/compression-kind.js';
+import { doubtFailure, doubtText } from '../backup/doubt.js';
 import { encryptionKeys } from '../backup/encryption/encryption-keys.js';
 import * as backups from '../backup/making/make-backup.js';
 import { checkBackups } from '../backup/restore/check-backups.js';
@@ -39,7 +40,8 @@ export interface Backup {
 /**
  * Makes a backup of a cluster. The snapshot comes from the first endpoint that is up to date. If
  * the endpoints belong to several clusters, the cluster that most of them serve is backed up. A
- * failure leaves no file behind.
+ * failure leaves no file behind, unless all members that answer are known to be damaged: the backup
+ * is then stored as doubtful, and the call fails.
  * @param to a directory, or an `s3://`, `az://` or `gs://` URL
  * @throws ToolError, RpcError
  */
@@ -105,6 +107,8 @@ export async function makeBackup(
         record() {},
       }),
     );
+    const doubt = doubtFailure(manifest);
+    if (doubt !== undefined) throw doubt;
     const { name, file, revision } = manifest;
     return { name, location: store.locate(file.name), revision, keys: manifest.keys };
   } catch (error) {
@@ -143,6 +147,8 @@ export async function verifyBackup(
         failure = new ToolError('io', check.problem);
       } else if (check.state === 'damaged') {
         failure = new ToolError('failed', `${subject} is damaged: ${check.problem}`);
+      } else if (check.state === 'doubtful') {
+        failure = new ToolError('failed', doubtText({ name: check.name, doubt: check.problem }));
       } else if (check.state !== 'sound') {
         failure = new ToolError('invalid-input', `${subject} cannot be read: ${check.problem}`);
       } else if ('revision' in check && check.revision >= sound.revision) {

@@ -25,6 +25,17 @@ it.each([[[1, 3]], [[1]]])('damaged members %j do not outvote an intact one', (d
   expect(commands).not.toContain('member remove');
 });
 
+it('the status shows the damage if there are no metrics', () => {
+  const { status, ...facts } = server(1);
+  const damaged = {
+    ...facts,
+    metrics: undefined,
+    status: status && { ...status, isMismatched: true },
+  };
+  const verdicts = diagnose(cluster([damaged, server(2), server(3)]));
+  expect(verdicts.map(({ id }) => id)).toContain('data-damaged');
+});
+
 it('members without a known fault do', () => {
   const { ids, commands } = verdictsIfDamaged();
   expect(ids).toEqual(['keys-differ']);

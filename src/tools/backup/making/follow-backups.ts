@@ -3,6 +3,7 @@ import { errorMessage } from '../../../base/errors.js';
 import { pause } from '../../../base/platform/time/pause.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { FollowStatus } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { doubtFailure } from '../doubt.js';
 import type { Manifest } from '../manifest.js';
 import { backupOutcome } from '../metrics/backup-metrics.js';
 import type { OutcomeRecorder } from '../metrics/outcome-recorder.js';
@@ -37,6 +38,7 @@ export interface FollowJob
       | 'onRestorable'
       | 'onAdopted'
       | 'onResumed'
+      | 'onExtending'
     >,
     Pick<BackupJob, 'compression' | 'retention' | 'environment' | 'inclusion'> {
   /** Connects to a member for one full backup. */
@@ -47,7 +49,8 @@ export interface FollowJob
 /**
  * Stores all changes of a cluster until the signal is aborted, with full backups, retention and
  * metrics. Returns at most {@link STOP_MILLIS} after the signal, even if requests are still open.
- * @throws the errors of {@link Follower.run}; ToolError if included files are not stored in the end
+ * @throws the errors of {@link Follower.run}; ToolError if, in the end, included files are not
+ *   stored or the backup is doubtful
  */
 export async function followBackups(job: FollowJob): Promise<void> {
   const { store, keys, retention, metrics, clock } = job;
@@ -85,6 +88,13 @@ export async function followBackups(job: FollowJob): Promise<void> {
   /** Set while included files are not stored. The changes are stored all the same. */
   let filesFailure: ToolError | undefined;
   let areFilesCheckedAfterSignal = false;
+  /** Set while the backup is doubtful. Its changes are stored all the same. */
+  let doubt: ToolError | undefined;
+  const noteDoubt = (manifest: Manifest): void => {
+    const failure = doubtFailure(manifest);
+    if (failure !== undefined && failure.message !== doubt?.message) report(failure);
+    doubt = failure;
+  };
   const follower = new Follower({
     ...job,
     windowMillis: retention?.withinMillis,
@@ -112,6 +122,7 @@ export async function followBackups(job: FollowJob): Promise<void> {
       recorded = manifest.name;
       filesFailure = files?.failure;
       laterFailures.forEach(report);
+      noteDoubt(manifest);
       prune(manifest);
       return manifest;
     },
@@ -125,9 +136,10 @@ export async function followBackups(job: FollowJob): Promise<void> {
       if (manifest.name !== recorded) metrics.record('backup', backupOutcome(manifest));
       recorded = manifest.name;
     },
+    onExtending: noteDoubt,
     onRestorable: (period) => metrics.setRestorable(period),
     onOutcome(isUpToDate) {
-      const isSuccess = isUpToDate && filesFailure === undefined;
+      const isSuccess = isUpToDate && filesFailure === undefined && doubt === undefined;
       const times = { endedAt: clock.wallMillis(), durationMillis: undefined };
       metrics.record('follow', { ...times, isSuccess, bytes: undefined });
     },
@@ -148,12 +160,14 @@ export async function followBackups(job: FollowJob): Promise<void> {
   if (hasEnded) {
     warn(lost && `${lost}, because the last of them has not arrived whole`);
     if (filesFailure !== undefined) throw filesFailure;
+    if (doubt !== undefined) throw doubt;
     return;
   }
   const late = `${STOP_MILLIS / 1000} s after the signal`;
   if (lost !== undefined)
     throw new StoreError(`${lost}: the store has not taken them ${late}`, undefined);
   if (filesFailure !== undefined) throw filesFailure;
+  if (doubt !== undefined) throw doubt;
   if (job.inclusion !== undefined && !areFilesCheckedAfterSignal) {
     const message = `the latest included files may not be stored: a request was still open ${late}`;
     throw new StoreError(message, undefined);

@@ -82,7 +82,10 @@ export interface BackupJob {
 }
 
 export interface BackupResult {
-  /** The new backup or, if a scheduled backup had already been made, that one. */
+  /**
+   * The new backup or, if a scheduled backup had already been made, that one. If it is doubtful, the
+   * caller must fail; see `doubtFailure`.
+   */
   readonly manifest: Manifest;
   /**
    * Why files were not included, the metrics not written or old backups not removed. The snapshot is
@@ -116,7 +119,7 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
   const remember = (error: unknown): void => void laterFailures.push(error);
   // The metrics describe the latest backup, which an old file does not change.
   const isReset = newer ? undefined : earlier && endsWithReset([...earlier, chainOf(manifest, [])]);
-  const isSuccess = files?.failure === undefined;
+  const isSuccess = files?.failure === undefined && (newer ?? manifest).doubt === undefined;
   await record({ ...backupOutcome(newer ?? manifest), isSuccess, isReset }).catch(remember);
   if (earlier !== undefined) onEvent({ kind: 'saved', manifest });
   if (files?.archive) onEvent({ kind: 'files', archive: files.archive, count: files.count });
@@ -234,8 +237,10 @@ async function backUpIfDue(job: BackupJob): Promise<MadeBackup> {
       due,
       nodeClock.wallMillis(),
     );
-    // Another node may have made it, without the files of this one.
-    if (made !== undefined) return { manifest: made, files: await inclusion?.store(store, made) };
+    // Another node may have made it, without the files of this one. A doubtful one does not spare a
+    // sound member its backup.
+    if (made !== undefined && (made.doubt === undefined || source.doubt !== undefined))
+      return { manifest: made, files: await inclusion?.store(store, made) };
   }
   if (source.warning !== undefined) onEvent({ kind: 'warning', warning: source.warning });
   const made = await storeBackup(job, { source, secret, earlier: chains });

@@ -109,6 +109,7 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
       ...(source.quotaBytes && { quota_bytes: source.quotaBytes }),
       ...(await membersField(fs, snapshot.partPath)),
       ...(source.hasV2Keys && { omits_v2_keys: true }),
+      ...(source.doubt && { doubt: source.doubt }),
       ...(options.tags?.length ? { tags: options.tags } : {}),
       ...(archive && { included_files: archive }),
       verification: {},

@@ -1,6 +1,7 @@
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
+import { storedAlarms } from '../../files/database/stored-alarms.js';
 import { damagePhrase } from '../../files/database/verify-file.js';
 import { isInFuture } from '../backup-order.js';
 import { chunksOfFile, sha256Of } from '../chunks.js';
@@ -38,6 +39,7 @@ export interface CheckedSnapshot {
   readonly time: SnapshotTime;
   /** Set if the file is a backup in another store. */
   readonly original: Manifest | undefined;
+  readonly doubt: string | undefined;
 }
 
 /**
@@ -63,7 +65,15 @@ export async function checkSnapshotFile(path: string, clues: TimeClues): Promise
     await snapshotFacts(nodeFs, path),
     await clusterOfSnapshot(nodeFs, path),
   ];
-  return { path, bytes, facts, cluster, time, original: clues.manifest };
+  const original = clues.manifest;
+  const doubt = original === undefined ? await doubtOfFile(path) : original.doubt;
+  return { path, bytes, facts, cluster, time, original, doubt };
+}
+
+/** A file does not say which member it is from, so an alarm for any member counts. */
+async function doubtOfFile(path: string): Promise<string | undefined> {
+  const isCorrupt = (await storedAlarms(nodeFs, path)).includes('CORRUPT');
+  return isCorrupt ? 'the snapshot has a CORRUPT alarm' : undefined;
 }
 
 export interface ImportRequest {
@@ -210,6 +220,7 @@ function sourceOf(file: CheckedSnapshot, clusterId: string, before?: Manifest): 
     serverVersion: original?.serverVersion ?? cluster.version,
     raftTerm: (original ?? before)?.raftTerm ?? 0,
     revision: facts.revision,
+    doubt: file.doubt,
     async *snapshot(): AsyncGenerator<SnapshotPart> {
       let remainingBytes = bytes;
       for await (const blob of chunksOfFile(nodeFs, path)) {

@@ -114,9 +114,9 @@ const HELP = {
 };
 
 /** Returns the outcome that a manifest describes. */
-export function backupOutcome({ startedAt, durationMillis, file }: Manifest): Outcome {
+export function backupOutcome({ startedAt, durationMillis, file, doubt }: Manifest): Outcome {
   const endedAt = Date.parse(startedAt) + durationMillis;
-  return { endedAt, isSuccess: true, durationMillis, bytes: file.bytes };
+  return { endedAt, isSuccess: doubt === undefined, durationMillis, bytes: file.bytes };
 }
 
 /**

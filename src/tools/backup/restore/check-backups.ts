@@ -8,6 +8,7 @@ import { ToolError } from '../../../base/tool-error.js';
 import { alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
 import { backupError } from '../backup-error.js';
 import { BackupDamage } from '../damage.js';
+import { withoutDoubtful } from '../doubt.js';
 import { BackupKeyError } from '../encryption/encryption-keys.js';
 import { KeyTrial } from '../encryption/key-ids.js';
 import {
@@ -105,11 +106,12 @@ type DataCheck = { readonly name: string } & (
   /**
    * `unreadable`: the file is encrypted, and its contents cannot be checked because the decryption
    * key is missing or wrong. `refused`: the store does not hand out the file, for example because
-   * it is archived or permission is denied.
+   * it is archived or permission is denied. `doubtful`: the file is intact, but its member was known
+   * to be damaged.
    */
   | {
       readonly part: 'snapshot' | 'changes';
-      readonly state: 'damaged' | 'unreadable' | 'refused';
+      readonly state: 'damaged' | 'doubtful' | 'unreadable' | 'refused';
       readonly problem: string;
     }
 );
@@ -171,7 +173,7 @@ export async function* checkBackups(
     for await (const check of checkTargets(targets, lost, options)) {
       states.add(check.state);
       if (check.state === 'unreadable') unread.add(check.name);
-      if (check.state === 'damaged') {
+      if (check.state === 'damaged' || check.state === 'doubtful') {
         const isOfLast = check.name === targets.at(-1)?.name;
         damage = isOfLast ? check.problem : `${check.name}: ${check.problem}`;
       }
@@ -340,7 +342,7 @@ async function withoutOtherKeys(
   return hasNewestState && meetsDemand ? own : inventory;
 }
 
-/** Returns the backups that have the newest state, and those of the window. */
+/** Returns the backups that have the newest state, the newest sound one, and those of the window. */
 function neededChains(inventory: Inventory, demand?: WindowDemand): Chain[] {
   const history = inventory.timelines.at(-1)?.chains ?? [];
   const newest = furthestOf(history);
@@ -348,8 +350,12 @@ function neededChains(inventory: Inventory, demand?: WindowDemand): Chain[] {
   const latest = history.filter(
     (chain) => chain === newest || chain.stored.some(({ end }) => end.revision > revision),
   );
+  const sound = inventory.timelines.flatMap(
+    ({ chains }) => furthestOf(withoutDoubtful(chains)) ?? [],
+  );
   return [
     ...latest,
+    ...sound.slice(-1),
     ...(demand?.windowMillis ? chainsOfWindow(inventory, demand.windowMillis) : []),
   ];
 }
@@ -367,7 +373,7 @@ function chainsOfWindow(inventory: Inventory, windowMillis: number): Chain[] {
   const needed = new Set(within.map(({ manifest }) => manifest));
   return timelines.flatMap(({ chains }) => {
     const first = chains.findIndex(({ manifest }) => needed.has(manifest));
-    return first < 0 ? [] : chains.slice(first);
+    return first < 0 ? [] : withoutDoubtful(chains.slice(first));
   });
 }
 
@@ -420,6 +426,7 @@ async function* checkTarget(
   const { name, file } = target;
   const findings = await examine(target, options);
   const { chain, snapshot, changes } = findings;
+  const doubt = chain?.manifest.doubt;
   const files = snapshot instanceof Error ? [] : await checkFiles(target, snapshot, options);
   // A backup that another program prunes during the check looks damaged, but is not.
   const looksDamaged =
@@ -438,7 +445,8 @@ async function* checkTarget(
     const omitted = chain && v2Warning(chain.manifest);
     if (omitted !== undefined) options.onNotice?.(`Warning: ${omitted}`);
     const { revision, keys } = snapshot;
-    yield { name, part: 'snapshot', state: 'sound', revision, keys };
+    if (doubt === undefined) yield { name, part: 'snapshot', state: 'sound', revision, keys };
+    else yield { name, part: 'snapshot', state: 'doubtful', problem: doubt };
   }
   if (changes instanceof SegmentDamage || changes instanceof SegmentRefusal) {
     lost.add(changes.segment.file);
@@ -450,7 +458,8 @@ async function* checkTarget(
   // Without their snapshot the changes cannot be restored, so their result would mislead.
   if (snapshot instanceof Error) return;
   if (changes instanceof Error) yield { name, part: 'changes', ...stateOf(changes) };
-  else if (changes !== undefined) yield { name, part: 'changes', state: 'sound', ...changes };
+  else if (changes !== undefined && doubt === undefined)
+    yield { name, part: 'changes', state: 'sound', ...changes };
   yield* files;
 }
 

@@ -1,6 +1,7 @@
 import { shellWord } from '../../../base/shell-word.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { BackupDamage } from '../damage.js';
+import { doubtText, isDoubtful } from '../doubt.js';
 import { BackupKeyError } from '../encryption/encryption-keys.js';
 import type { KeyTrial } from '../encryption/key-ids.js';
 import { clockWarning, type Inventory, laterOrphan, lostEndWarning } from '../inventory.js';
@@ -13,6 +14,7 @@ import { coveredTimes } from '../spans.js';
 import { type BackupStore, isFileRefusal } from '../store.js';
 import { clusterIdOf, clustersOf } from '../timelines/clusters.js';
 import { alarmingChanges, changeText } from '../timelines/history-change.js';
+import { timelineWith } from '../timelines.js';
 import { v2Warning } from '../v2-keys.js';
 
 /*
@@ -38,10 +40,24 @@ export function* choiceWarnings(choice: Choice): Generator<string> {
   const { chosen, state, isNamed } = choice;
   const omitted = v2Warning(chosen.manifest);
   if (omitted !== undefined) yield omitted;
+  yield* doubtWarnings(choice);
   if (isNamed) yield* namedFileWarnings(choice);
   else if (state.timeline !== undefined) yield* timelineWarnings(choice);
   else if (state.revision !== undefined) yield* revisionWarnings(choice);
   else yield* timeWarnings(choice);
+}
+
+/** The chosen backup is doubtful, or is not the latest only because that is. */
+function* doubtWarnings({ store, inventory, chosen, state, isNamed }: Choice): Generator<string> {
+  if (isDoubtful(chosen)) return yield doubtText(chosen.manifest);
+  if (isNamed || !isLatest({ ...state, timeline: undefined })) return;
+  const timeline =
+    state.timeline === undefined
+      ? inventory.timelines.at(-1)
+      : timelineWith(inventory.timelines, chosen);
+  const newest = furthestOf(timeline?.chains ?? []);
+  if (newest === undefined || !isDoubtful(newest)) return;
+  yield `the newest state is left out, because ${doubtText(newest.manifest)}; to use it, name ${argumentsFor(store, newest)}`;
 }
 
 /** The user has named a file, and may not know that later changes are stored after it. */

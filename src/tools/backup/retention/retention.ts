@@ -1,4 +1,5 @@
 import { nounFor } from '../../../base/counted.js';
+import { isDoubtful, withoutDoubtful } from '../doubt.js';
 import { archivesIn } from '../included/archive-name.js';
 import type { Inventory } from '../inventory.js';
 import { backupName, type Manifest, problemOf, type Verification } from '../manifest.js';
@@ -155,6 +156,31 @@ export function judgeBackups(
   retention: Retention,
   made?: Manifest,
 ): Decision[] {
+  return withoutDisplacing(inventory, (some) =>
+    judgeAll(some, retention, some === inventory || made?.doubt === undefined ? made : undefined),
+  );
+}
+
+/**
+ * Judges a store twice, the second time as if its doubtful backups did not exist, and keeps what
+ * either keeps. So doubtful backups displace no others, and still expire instead of filling the store.
+ */
+function withoutDisplacing<Store extends Backups>(
+  inventory: Store,
+  judge: (inventory: Store) => Decision[],
+): Decision[] {
+  const { entries, chains } = inventory;
+  const decisions = judge(inventory);
+  if (!chains.some(isDoubtful)) return decisions;
+  const rest = { ...inventory, entries: withoutDoubtful(entries), chains: withoutDoubtful(chains) };
+  const second = new Map(judge(rest).map((decision) => [decision.name, decision]));
+  return decisions.map((decision) => {
+    const other = second.get(decision.name) ?? decision;
+    return decision.action === 'keep' || other.action === 'remove' ? decision : other;
+  });
+}
+
+function judgeAll(inventory: Backups, retention: Retention, made?: Manifest): Decision[] {
   const { entries, chains, nowMillis } = inventory;
   const latest = made ?? chains.findLast(isSound)?.manifest;
   const own = clusterOf(chains, latest);
@@ -193,6 +219,14 @@ export interface Selection {
  * these. Unlike there, they stay if the store needs them, for example for a continuous backup.
  */
 export function judgeSelected(
+  inventory: Inventory,
+  retention: Retention,
+  selection: Selection,
+): Decision[] {
+  return withoutDisplacing(inventory, (some) => judgeSelection(some, retention, selection));
+}
+
+function judgeSelection(
   inventory: Inventory,
   retention: Retention,
   { names, tags }: Selection,

@@ -9,8 +9,10 @@ import { errorMessage } from '../../../base/errors.js';
 import { compareLogs } from '../../../base/history-match.js';
 import { FROM_KEY_END } from '../../../base/key-range.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
+import type { StatusResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { BackupDamage } from '../damage.js';
+import { doubtOf, isDoubtful } from '../doubt.js';
 import { BackupKeyError } from '../encryption/encryption-keys.js';
 import { OwnKeys } from '../encryption/key-ids.js';
 import { type Inventory, readInventory } from '../inventory.js';
@@ -140,6 +142,8 @@ export class BackupChoice {
   #searchedMillis = 0;
   /** When a full backup may be tried again after a failure. */
   #retryMillis = 0;
+  /** Whether the member that sends the changes had a known fault when it was last asked. */
+  #isMemberDoubtful = false;
 
   constructor(options: FollowerOptions) {
     this.#options = options;
@@ -163,6 +167,8 @@ export class BackupChoice {
       { ...callOptions(), requireLeader: true, expected: 'any' },
     );
     const { clusterId = 0n, revision = 0, raftTerm = 0 } = header ?? {};
+    const status = await client.maintenance.status({ ...callOptions(), expected: 'any' });
+    this.#isMemberDoubtful = doubtOf(status) !== undefined;
     const history = latestTimelineOf(inventory.timelines, clusterId.toString(16))?.chains ?? [];
     const newest = furthestOf(history);
     if (newest !== undefined && revision < newest.end.revision) {
@@ -183,7 +189,7 @@ export class BackupChoice {
       if (chain === undefined) continue;
       // A cluster that was restored to the end of this chain continues it. But its next full backup
       // will begin a timeline, and by then the branch point may be compacted.
-      if (await this.#hasNewLog((newest ?? chain).manifest, revision)) break;
+      if (this.#hasNewLog((newest ?? chain).manifest, revision, status)) break;
       const resumed = await this.#resume(chain);
       if (resumed === undefined) continue;
       await this.#markWindow(inventory, resumed.manifest);
@@ -199,9 +205,7 @@ export class BackupChoice {
   }
 
   /** Whether the cluster's Raft log has started again since a backup, as it does at a restore. */
-  async #hasNewLog(backup: Manifest, revision: number): Promise<boolean> {
-    const { client, callOptions } = this.#options;
-    const status = await client.maintenance.status({ ...callOptions(), expected: 'any' });
+  #hasNewLog(backup: Manifest, revision: number, status: StatusResponse): boolean {
     const present = { revision, term: Number(status.raftTerm), index: Number(status.raftIndex) };
     const { kind } = compareLogs(logPositionOf(backup), present) ?? {};
     const isStandby = status.follow !== undefined;
@@ -229,6 +233,8 @@ export class BackupChoice {
       const { manifest, restorable, end } = chain;
       // Nothing proves that the cluster continues an imported file, or when it had that state.
       if (manifest.imported !== undefined) continue;
+      // A damaged member's changes must not pass for sound, and sound ones need a sound backup.
+      if (isDoubtful(chain) !== this.#isMemberDoubtful) continue;
       const isWhole = !this.#lost.has(manifest.name) && restorable?.end.revision === end.revision;
       if (isWhole && (await this.#keys.match(manifest))) return chain;
     }

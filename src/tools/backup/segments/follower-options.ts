@@ -67,6 +67,8 @@ export interface FollowerOptions {
    * it.
    */
   readonly onResumed?: ((manifest: Manifest) => void) | undefined;
+  /** Called with each full backup, old or new, before changes are added to it. */
+  readonly onExtending?: ((manifest: Manifest) => void) | undefined;
   /**
    * Stops the backup follower gracefully: changes that were already received are still published.
    */

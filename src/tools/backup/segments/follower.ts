@@ -134,6 +134,7 @@ export class Follower {
   async #extendNext(): Promise<void> {
     await this.#options.chooseMember?.();
     const extended = await this.#backups.next();
+    this.#options.onExtending?.(extended.manifest);
     // In another history the same revisions stand for other changes, so their times are forgotten.
     if (!extended.isContinued) this.#times = new ChangeTimes();
     try {

@@ -2,6 +2,7 @@ import { FROM_KEY_END } from '../../../base/key-range.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { Client } from '../../../client/client.js';
 import { type ClusterChoiceOptions, chooseCluster } from '../../../client/one-cluster.js';
+import { doubtOf } from '../doubt.js';
 
 interface Endpoints extends ClusterChoiceOptions {
   readonly connect: (endpoint: string) => Promise<Client>;
@@ -24,7 +25,7 @@ export class MemberChoice {
 
   /**
    * Returns the member that first proves to be up to date, in the cluster that most endpoints
-   * serve.
+   * serve. One with a known fault is chosen only if there is no other.
    * @throws RpcError of the first endpoint if none is up to date; ToolError if the cluster is
    *   unclear
    */
@@ -47,16 +48,21 @@ export class MemberChoice {
     const warning = [strayWarning, silenceWarning].filter(Boolean).join('; ');
     if (warning !== '' && warning !== this.#lastWarning) this.#onWarning(warning);
     this.#lastWarning = warning;
+    const doubtful: string[] = [];
     const prove = async (endpoint: string): Promise<string> => {
       const client = await options.connect(endpoint);
       const limits = { ...options.callOptions(), requireLeader: true, expected: 'any' } as const;
       await client.kv.range({ key: FROM_KEY_END, keysOnly: true }, limits);
-      return endpoint;
+      const doubt = doubtOf(await client.maintenance.status(limits));
+      if (doubt === undefined) return endpoint;
+      doubtful.push(endpoint);
+      throw new ToolError('failed', doubt);
     };
     const candidates =
       answering.length > 0 ? answering : endpoints.filter((each) => !this.#strays.includes(each));
     return Promise.any(candidates.map(prove)).catch(({ errors }: AggregateError) => {
-      throw errors[0];
+      if (doubtful[0] === undefined) throw errors[0];
+      return doubtful[0];
     });
   }
 }

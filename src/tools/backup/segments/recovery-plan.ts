@@ -3,8 +3,10 @@
  * restored. It refuses rather than restore another state than the wanted one: if segments are
  * missing, or if it is not known on which side of a time a change was made.
  */
+
 import { ToolError } from '../../../base/tool-error.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { isDoubtful, withoutDoubtful } from '../doubt.js';
 import type { DecryptionKeys } from '../encryption/encryption-keys.js';
 import { KeyTrial } from '../encryption/key-ids.js';
 import type { Manifest } from '../manifest.js';
@@ -44,7 +46,8 @@ class RecoveryError extends ToolError {
 }
 
 /**
- * Chooses the backup and the segments from which a state can be rebuilt.
+ * Chooses the backup and the segments from which a state can be rebuilt. Doubtful backups count only
+ * if the others lack the state, so the latest state is the latest sound one.
  * @param chains the backups of one cluster, oldest first
  * @param keys the user's decryption keys. If several backups have the state, one that these keys
  *   open is preferred
@@ -53,8 +56,25 @@ class RecoveryError extends ToolError {
 export async function planRecovery(
   store: BackupStore,
   chains: readonly Chain[],
-  { revision, timeMillis }: RecoveryTarget,
+  state: RecoveryTarget,
   keys?: DecryptionKeys,
+): Promise<RecoveryPlan> {
+  const others = withoutDoubtful(chains);
+  if (others.length < chains.length && others.some(({ restorable }) => restorable)) {
+    try {
+      return await planAmong(store, others, state, keys);
+    } catch (error) {
+      if (!(error instanceof RecoveryError)) throw error;
+    }
+  }
+  return planAmong(store, chains, state, keys);
+}
+
+async function planAmong(
+  store: BackupStore,
+  chains: readonly Chain[],
+  { revision, timeMillis }: RecoveryTarget,
+  keys: DecryptionKeys | undefined,
 ): Promise<RecoveryPlan> {
   const trial = new KeyTrial(store, keys);
   if (revision !== undefined) return planRevision(chains, revision, trial);
@@ -68,14 +88,14 @@ export async function planRecovery(
 }
 
 /**
- * Returns the ways to restore a revision from the chains of one history, the best first. Those that
- * need a damaged or archived file come last.
+ * Returns the ways to restore a revision from the chains of one history, the best first. Doubtful ones
+ * come later, and those that need a damaged or archived file last.
  */
 export function plansFor(history: readonly Chain[], revision: number): RecoveryPlan[] {
   const sound = holdersOf(
     history.flatMap(({ restorable }) => restorable ?? []),
     revision,
-  );
+  ).sort((a, b) => Number(isDoubtful(a)) - Number(isDoubtful(b)));
   const tried = new Set(sound.map(({ manifest }) => manifest));
   const others = holdersOf(history, revision).filter(({ manifest }) => !tried.has(manifest));
   return [...sound, ...others].map((chain) => planWith(chain, revision));

@@ -5,6 +5,7 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import type { CatalogOptions } from '../catalog.js';
+import { withoutDoubtful } from '../doubt.js';
 import { type Inventory, readInventory } from '../inventory.js';
 import { backupOf, isBackupName, type Manifest, ManifestError } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
@@ -128,7 +129,7 @@ export async function taggedLocation(
     const hint = 'give the name of the backup instead, which "backup list" shows';
     throw new ToolError('failed', `backups of several clusters have the tag ${tag}`, { hint });
   }
-  const { name } = (tagged.at(-1) as Chain).manifest;
+  const { name } = (withoutDoubtful(tagged).at(-1) ?? (tagged.at(-1) as Chain)).manifest;
   const unknown = entries.findLast((entry) => entry.manifest instanceof Error && entry.name > name);
   if (unknown !== undefined) {
     onWarning(

@@ -27,9 +27,9 @@ import { formatId } from '../../../member/membership/member.js';
 import { REPAIR_NOTICES } from '../../../protocol/net/repair-notice.js';
 import { etcdError } from '../../../protocol/proto/errors.js';
 import type { StatusResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { DATABASE_MISMATCH, parseAlarm } from '../../../protocol/proto/status-errors.js';
 import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import type {
-  AlarmKind,
   ClockOffset,
   MemberFacts,
   ServerFacts,
@@ -435,16 +435,12 @@ function failureOf(error: unknown): ServerFailure {
   return { layer, problem, hint };
 }
 
-/**
- * Matches an alarm as members report it: `memberID:10276657743932975437 alarm:NOSPACE`. The id is
- * left out if the leader does not know which member is at fault.
- */
-const ALARM = /^(?:memberID: ?(\d+) +)?alarm: ?(NOSPACE|CORRUPT)\b/;
-
 function statusOf(response: StatusResponse): ServerStatus {
   const { header, leader, follow } = response;
-  const noLeader = etcdError('NoLeader').message;
-  const errors = response.errors.filter((text) => !ALARM.test(text) && text !== noLeader);
+  const problems = response.errors.filter(
+    (text) => !parseAlarm(text) && text !== DATABASE_MISMATCH,
+  );
+  const errors = problems.filter((text) => text !== etcdError('NoLeader').message);
   return {
     memberId: formatId(header?.memberId ?? 0n),
     clusterId: formatId(header?.clusterId ?? 0n),
@@ -457,9 +453,10 @@ function statusOf(response: StatusResponse): ServerStatus {
     usedBytes: response.dbSizeInUse,
     quotaBytes: response.dbSizeQuota,
     alarms: response.errors.flatMap((text) => {
-      const [, member = '0', kind = ''] = ALARM.exec(text) ?? [];
-      return kind === '' ? [] : [{ memberId: formatId(BigInt(member)), kind: kind as AlarmKind }];
+      const alarm = parseAlarm(text);
+      return alarm === undefined ? [] : [{ ...alarm, memberId: formatId(alarm.memberId) }];
     }),
+    ...(response.errors.includes(DATABASE_MISMATCH) && { isMismatched: true }),
     ...(errors.length > 0 && !follow && { errors }),
     ...(follow && {
       follow: {
@@ -469,7 +466,7 @@ function statusOf(response: StatusResponse): ServerStatus {
         lagMillis: follow.lagMillis,
         lateWrites: follow.lateWrites,
         savedCopies: follow.savedCopies,
-        problems: response.errors.filter((text) => !ALARM.test(text)),
+        problems,
       },
     }),
   };

@@ -7,19 +7,27 @@ import type { Rule, Verdict } from '../verdict.js';
 import { authorsIn } from './log/authors.js';
 
 export function mismatchedServers(facts: Facts): readonly ServerFacts[] {
-  return answering(facts).filter(({ metrics }) => metrics?.last.etcdkit_database_mismatch === 1);
+  return answering(facts).filter(
+    ({ metrics, status }) => metrics?.last.etcdkit_database_mismatch === 1 || status?.isMismatched,
+  );
 }
 
 export const mismatchedDatabases: Rule = (facts) => [
   ...mismatchedServers(facts).map((server) =>
-    verdictOn(serverName(facts, server), 'its metric etcdkit_database_mismatch is 1'),
+    verdictOn(
+      serverName(facts, server),
+      server.metrics ? 'its metric etcdkit_database_mismatch is 1' : 'its status says so',
+    ),
   ),
   ...loggedMismatches(facts),
 ];
 
 /** The metrics or the directory of a member are newer than its log, so they are asked instead. */
 function loggedMismatches(facts: Facts): Verdict[] {
-  const examined = [...answering(facts).filter(({ metrics }) => metrics), ...facts.directories];
+  const examined = [
+    ...answering(facts).filter(({ metrics, status }) => metrics ?? status?.isMismatched),
+    ...facts.directories,
+  ];
   return authorsIn(facts).flatMap(({ name, log }) => {
     const event = log.events.find(({ kind }) => kind === 'database-mismatch');
     if (event === undefined || examined.some(({ memberId }) => memberId === log.memberId))

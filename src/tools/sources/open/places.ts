@@ -1,5 +1,6 @@
 import type { TimeEvidence } from '../../../base/time-span.js';
 import { ToolError } from '../../../base/tool-error.js';
+import { doubtText, isDoubtful, withoutDoubtful } from '../../backup/doubt.js';
 import { KeyTrial } from '../../backup/encryption/key-ids.js';
 import { storedChains, withTimelines } from '../../backup/restore/recovered-snapshot.js';
 import { type Chain, firstRevisionOf } from '../../backup/segments/chain.js';
@@ -59,8 +60,13 @@ export async function extentsOfStore(
   const shortfalls = storeShortfalls(targets, last, { revision, timeMillis });
   const reading = { ...access, store, indexFiles: indexFilesOf(files) };
   const trial = new KeyTrial(store, access.keys);
-  const open = async (some: Pick<StoreTimeline, 'chains'>): Promise<ExtentGroup> =>
-    storedExtents(await withoutOtherKeys(some.chains, trial), reading, scope);
+  const open = async (some: Pick<StoreTimeline, 'chains'>): Promise<ExtentGroup> => {
+    const opened = await withoutOtherKeys(some.chains, trial);
+    const used = withoutCovered(opened, withoutDoubtful(opened));
+    const doubtful = used.findLast(isDoubtful);
+    if (doubtful !== undefined) access.onNotice?.(`Warning: ${doubtText(doubtful.manifest)}`);
+    return storedExtents(used, reading, scope);
+  };
   const own = timelineWith(timelines, last);
   const group = await open({ chains: chainsUpTo(own, last) });
   const ancestry = new Ancestry(timelines, reading);
@@ -88,17 +94,25 @@ async function withoutOtherKeys(
   const locked = new Set<Chain>();
   for (const chain of labelled)
     if ((await trial.opens(chain.manifest)) === false) locked.add(chain);
-  const readable = chains.filter((chain) => !locked.has(chain));
-  readable.sort((a, b) => firstRevisionOf(a) - firstRevisionOf(b));
+  return withoutCovered(
+    chains,
+    chains.filter((chain) => !locked.has(chain)),
+  );
+}
+
+/** Keeps the preferred backups, and those of the others that have further revisions. */
+function withoutCovered(chains: readonly Chain[], preferred: readonly Chain[]): readonly Chain[] {
+  const isPreferred = new Set(preferred);
+  const sorted = preferred.toSorted((a, b) => firstRevisionOf(a) - firstRevisionOf(b));
   const isCovered = (chain: Chain): boolean => {
     let reached: number | undefined;
-    for (const other of readable) {
+    for (const other of sorted) {
       const needed = Math.max(reached ?? 0, firstRevisionOf(chain));
       if (firstRevisionOf(other) <= needed) reached = Math.max(reached ?? 0, other.end.revision);
     }
     return reached !== undefined && reached >= chain.end.revision;
   };
-  return chains.filter((chain) => !locked.has(chain) || !isCovered(chain));
+  return chains.filter((chain) => isPreferred.has(chain) || !isCovered(chain));
 }
 
 /** Returns a file, a data directory or another member as one extent. */

@@ -1,0 +1,54 @@
+import { ToolError } from '../../base/tool-error.js';
+import { DATABASE_MISMATCH, parseAlarm } from '../../protocol/proto/status-errors.js';
+import type { Manifest } from './manifest.js';
+
+/*
+ * A member may know that its data is wrong, and its snapshot still passes every check. Such a backup
+ * is *doubtful*: it is stored, because it may be the only copy, but it never counts as a sound one.
+ */
+
+interface MemberStatus {
+  readonly header: { readonly memberId: bigint } | undefined;
+  readonly errors: readonly string[];
+}
+
+/**
+ * Returns the fault that a member reports of its own data, as a clause. The status has the alarms
+ * too, so this needs no further call or permission.
+ */
+export function doubtOf({ header, errors }: MemberStatus): string | undefined {
+  const id = header?.memberId ?? 0n;
+  const member = `member ${id.toString(16)}`;
+  if (errors.includes(DATABASE_MISMATCH))
+    return `${member} reported that its database does not match its WAL`;
+  const accused = errors
+    .map(parseAlarm)
+    .flatMap((at) => (at?.kind === 'CORRUPT' ? at.memberId : []));
+  if (accused.includes(id)) return `${member} had a CORRUPT alarm`;
+  return accused.includes(0n) ? `a CORRUPT alarm may have meant ${member}` : undefined;
+}
+
+export function isDoubtful({ manifest }: { readonly manifest: Manifest | Error }): boolean {
+  return !(manifest instanceof Error) && manifest.doubt !== undefined;
+}
+
+export function withoutDoubtful<T extends { readonly manifest: Manifest | Error }>(
+  backups: readonly T[],
+): T[] {
+  return backups.filter((backup) => !isDoubtful(backup));
+}
+
+export function doubtText({ name, doubt }: Pick<Manifest, 'name' | 'doubt'>): string {
+  return `the backup ${name} is doubtful, and may have wrong data: ${doubt}`;
+}
+
+/** Returns the error with which the maker of a doubtful backup ends, after it has stored that. */
+export function doubtFailure(
+  backup: Pick<Manifest, 'name' | 'doubt' | 'imported'>,
+): ToolError | undefined {
+  if (backup.doubt === undefined) return undefined;
+  const hint = backup.imported
+    ? undefined
+    : 'add a sound member to --endpoints, and run "etcdkit doctor" for the repair';
+  return new ToolError('failed', doubtText(backup), { hint });
+}
