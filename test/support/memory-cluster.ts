@@ -114,8 +114,11 @@ export class MemoryCluster {
     this.#settings = { heartbeatMillis: 10, ...settings };
   }
 
-  async start(name: string): Promise<OpenedMember> {
-    const disks = this.#disks.get(name) ?? newDisks();
+  async start(
+    name: string,
+    disks = this.#disks.get(name) ?? newDisks(),
+    openBackend?: OpenMemberOptions['openBackend'],
+  ): Promise<OpenedMember> {
     this.#disks.set(name, disks);
     const opened = await openInMemory(disks, this.#settings, {
       clock: this.#clock,
@@ -124,6 +127,7 @@ export class MemoryCluster {
       random: seededRandom([...this.#peerUrls.keys()].indexOf(name)),
       createTransport: this.network.createTransport,
       calls: this.#calls,
+      ...(openBackend && { openBackend }),
       initialCluster: {
         name,
         peerUrls: this.#peerUrls,

@@ -52,7 +52,12 @@ export class SimulatedFs extends MemoryFs {
    */
   crash(random: Random, mode: CrashMode): SimulatedFs {
     this.#dead = true;
-    const survivor = new SimulatedFs(this.#options);
+    return this.survivor(random, mode, this.#options);
+  }
+
+  /** Returns what a power failure would leave now. This file system goes on working. */
+  survivor(random: Random, mode: CrashMode, options: SimulatedFsOptions = {}): SimulatedFs {
+    const survivor = new SimulatedFs(options);
     survivor.root = (this.root as SimulatedDirectory).afterCrash(random, mode);
     survivor.#capacity = this.#capacity;
     return survivor;
