@@ -15,9 +15,12 @@ export function reportsProgressInOrder(version: string): boolean {
   return hasFix(version, { 4: 25, 5: 8 });
 }
 
-/** Whether a watch that begins at the very revision of a compaction gets its deletions. */
+/**
+ * Whether a watch that begins at the very revision of a compaction gets its deletions. 3.4.34 and
+ * 3.5.16 keep them, but can still lose them after a restart.
+ */
 export function keepsCompactedDeletions(version: string): boolean {
-  return hasFix(version, { 4: 34, 5: 16 });
+  return hasFix(version, { 4: 36, 5: 18 });
 }
 
 /**
