@@ -14,6 +14,7 @@ import {
 import type { Resource } from '../decoding/resources.js';
 import type { SelectionMatches } from '../decoding/selection-matches.js';
 import { isJoined } from './abilities.js';
+import { hasKeys, searchRegistries } from './registry-search.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from './source.js';
 
 /*
@@ -25,10 +26,6 @@ import { type KeySource, keyPages, prefixRange, type SourceRange } from './sourc
 
 /** Number of keys that are read to find the next directories. */
 const PROBE_KEYS = 100;
-/** Maximum number of directories in which a registry is looked for. */
-const MAX_SEARCHED_DIRECTORIES = 200;
-/** Maximum number of slashes in a registry prefix that is found. */
-const MAX_PREFIX_DEPTH = 4;
 
 /** A source at a revision; by default the current one. */
 export interface ReadState {
@@ -153,38 +150,15 @@ export async function findRegistryPrefix(
   const [first = DEFAULT_REGISTRY_PREFIX, ...others] =
     typed === undefined ? [] : prefixSpellings(typed);
   for (const prefix of [first, ...others]) {
-    for (const state of states) if (await hasKeys(state, prefix)) return prefix;
+    for (const { source, revision } of states)
+      if (await hasKeys(source, revision, Buffer.from(prefix))) return prefix;
   }
-  for (const state of typed === undefined ? states : []) {
-    const found = await searchRegistries(state);
+  for (const { source, revision } of typed === undefined ? states : []) {
+    const found = await searchRegistries(source, revision);
     if (found.length > 1) throw new SeveralRegistriesError(found);
     if (found[0] !== undefined) return found[0];
   }
   return first;
-}
-
-/** Returns the prefixes that have a directory `namespaces/`, searching breadth first. */
-async function searchRegistries(state: ReadState): Promise<string[]> {
-  const found: string[] = [];
-  const queue = [''];
-  for (const parent of queue) {
-    if (parent !== '' && (await hasKeys(state, `${parent}namespaces/`))) {
-      found.push(parent);
-      continue;
-    }
-    if (parent.split('/').length > MAX_PREFIX_DEPTH) continue;
-    const childOf = (key: string) => key.slice(0, key.indexOf('/', parent.length) + 1) || undefined;
-    for await (const child of directoriesOf(state, parent, childOf)) {
-      if (queue.length >= MAX_SEARCHED_DIRECTORIES) break;
-      queue.push(child);
-    }
-  }
-  return found;
-}
-
-async function hasKeys({ source, revision }: ReadState, prefix: string): Promise<boolean> {
-  const range = prefixRange(Buffer.from(prefix));
-  return (await source.page({ range, revision, limit: 1, keysOnly: true })).keyValues.length > 0;
 }
 
 /**
