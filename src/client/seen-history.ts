@@ -8,7 +8,11 @@ import type {
   ResponseHeader,
 } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType, type KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
+import { SERVICES } from '../protocol/proto/services.js';
+import type { CallOptions, RpcCaller } from './caller.js';
 import { RollbackError } from './errors.js';
+import { type ReadRange, scanKeys } from './key-scan.js';
+import { type RangePeriod, recentChanges } from './recent-changes.js';
 
 /** A read of all keys of a range. `kvs` may be partial, but must include the key changed last. */
 export type RangeRead = Pick<RangeResponse, 'header' | 'count'> & {
@@ -17,8 +21,12 @@ export type RangeRead = Pick<RangeResponse, 'header' | 'count'> & {
   readonly lastChange?: Change | undefined;
 };
 
-/** Reads from the cluster. */
-export type ReadRange = (request: Partial<RangeRequest>) => Promise<RangeResponse>;
+/** The cluster that a history is compared with. */
+interface Cluster {
+  readonly caller: RpcCaller;
+  readonly options: CallOptions;
+  readonly read: ReadRange;
+}
 
 /** A change, without references to the large response that it came in. */
 export interface Change {
@@ -83,20 +91,23 @@ export class SeenHistory {
    * Checks that the cluster continues what was seen.
    * @param header from the member that has just created the watch
    * @param isReconnect whether the watch was created before
-   * @throws RollbackError if it does not; the errors of `read`
+   * @throws RollbackError if it does not; RpcError
    */
   async check(
     header: ResponseHeader | undefined,
     isReconnect: boolean,
-    read: ReadRange,
+    caller: RpcCaller,
+    options: CallOptions,
   ): Promise<void> {
+    const read: ReadRange = (request) => caller.call(SERVICES.kv.range, request, options);
     if (header !== undefined && this.#isOther(header)) throw this.#replaced(header);
     // The read that the watch continues was made a moment ago, so the whole range is not read again.
     const count = isReconnect ? this.#read : undefined;
     if (!this.isDoubtful(header)) {
       try {
         // Local reads also work without a leader, as the watch does.
-        return await this.#compare((request) => read({ ...request, serializable: true }), count);
+        const readLocally: ReadRange = (request) => read({ ...request, serializable: true });
+        return await this.#compare({ caller, options, read: readLocally }, count);
       } catch (error) {
         if (!isEtcdError(error, 'FutureRev')) throw error;
       }
@@ -110,25 +121,23 @@ export class SeenHistory {
       }
       if (this.#isEarlier(current)) throw RollbackError.otherHistory(this.#revision);
     }
-    await this.#compare(read, count);
+    await this.#compare({ caller, options, read }, count);
   }
 
   /** Detects a restored cluster that has already passed the revision that was seen. */
   async #compare(
-    read: ReadRange,
+    cluster: Cluster,
     before: { readonly revision: number; readonly count: number } | undefined,
   ): Promise<void> {
     const change = this.#lastChange;
     if (change !== undefined) {
-      const { kind } = judgeHistory(change.revision, [await lookUpChange(read, change)]);
+      const { kind } = judgeHistory(change.revision, [await lookUpChange(cluster.read, change)]);
       if (kind === 'different') throw RollbackError.otherHistory(change.revision);
     }
     if (before === undefined) return;
     const { revision, count } = before;
-    const minModRevision = (change?.revision ?? 0) + 1;
-    const request = { ...this.#range, revision, minModRevision, limit: 1, keysOnly: true };
-    const found = await unlessCompacted(read(request));
-    if (found !== undefined && (found.count !== count || found.kvs.length > 0)) {
+    const period = { range: this.#range, after: change?.revision ?? 0, revision };
+    if (await unlessCompacted(hasOtherKeys(cluster, period, count))) {
       throw RollbackError.otherHistory(revision);
     }
   }
@@ -147,6 +156,24 @@ export class SeenHistory {
   #replaced({ clusterId }: ResponseHeader): RollbackError {
     return RollbackError.otherCluster(this.#clusterId, clusterId);
   }
+}
+
+/** Whether a range ends a period with another number of keys, or with one written in the period. */
+async function hasOtherKeys(
+  { caller, options, read }: Cluster,
+  period: RangePeriod,
+  count: number,
+): Promise<boolean> {
+  const { range, after, revision } = period;
+  const sample = await read({ ...range, revision, limit: 1 });
+  if (sample.count !== count) return true;
+  const changes = await recentChanges(caller, options, period, sample);
+  // A read does not show deletions, so they may have been in the history that was seen.
+  if (changes !== undefined) return [...changes.values()].some(({ isDelete }) => !isDelete);
+  for await (const kvs of scanKeys(read, { ...range, revision })) {
+    if (kvs.some(({ modRevision }) => modRevision > after)) return true;
+  }
+  return false;
 }
 
 /** Returns the key that was changed last. */

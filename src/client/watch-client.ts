@@ -352,9 +352,7 @@ async function checkHistory(
   const options = { signal, timeoutMillis: READ_MILLIS, expected: 'any' } as const;
   while (!signal.aborted) {
     try {
-      return await seen.check(header, isReconnect, (request) =>
-        caller.call(SERVICES.kv.range, request, options),
-      );
+      return await seen.check(header, isReconnect, caller, options);
     } catch (error) {
       if (error instanceof RollbackError || !(error instanceof RpcError)) throw error;
       if (isHaltError(error) && error.code !== GrpcCode.DeadlineExceeded) {

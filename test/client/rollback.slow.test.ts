@@ -136,6 +136,28 @@ describe('followRange', () => {
     expect((await pending).value).toMatchObject({ type: 'keys', kvs });
   });
 
+  // A range of few keys is scanned, and one of many is checked with a watch.
+  describe.each([2, 60])('after a reconnect, with %i keys', (count) => {
+    const keys = Array.from({ length: count }, (_, at) => `p/${at}=1`);
+
+    it.each([
+      ['keys', 'a key was written', ['p/0=2', 'x=2']],
+      ['events', 'a key came and went', ['p/gone=1', 'p/gone']],
+    ])('yields %s if %s before the revision of its read', async (type, _, later) => {
+      const { client, restore } = await replaced(
+        [...keys, 'x=1', 'x=2'],
+        [...keys, ...later, 'p/new=1'],
+      );
+      const updates = followRange(client, prefixRange('p/'));
+      await updates.next();
+      const pending = updates.next();
+      await client.get('x');
+      await client.watch.watch({ key: 'x' }).established;
+      restore();
+      expect((await pending).value).toMatchObject({ type, revision: count + 4 });
+    });
+  });
+
   it('notices a rollback between its read and its watch', async () => {
     const { client, restore } = await replaced(['p/a=1', 'p/a=2'], ['p/a=1']);
     const updates = followRange(client, prefixRange('p/'));

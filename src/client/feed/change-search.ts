@@ -1,9 +1,10 @@
 import { isEtcdError } from '../../protocol/proto/errors.js';
-import type { CallOptions } from '../caller.js';
-import type { Client } from '../client.js';
+import { SERVICES } from '../../protocol/proto/services.js';
+import type { CallOptions, RpcCaller } from '../caller.js';
+import { type ReadRange, scanKeys } from '../key-scan.js';
 import { USUAL_LIMITS } from '../packer.js';
+import { type RangePeriod, recentChanges } from '../recent-changes.js';
 import { operation } from '../transactions.js';
-import type { FeedRange } from './revision-feed.js';
 
 /** The cost of a count is the number of keys that the server visits, plus this. */
 const COUNT_COST = 100;
@@ -11,21 +12,18 @@ const COUNT_COST = 100;
 const MAX_CALL_COST = 200_000;
 const MAX_SEARCH_COST = 50_000_000;
 
-export interface ChangeSearch {
-  readonly kv: Pick<Client['kv'], 'range' | 'txn'>;
+/** The revision `after` is at least 1, and not compacted. */
+export interface ChangeSearch extends RangePeriod {
+  readonly caller: RpcCaller;
   readonly callOptions: () => CallOptions;
-  readonly range: FeedRange;
-  /** The search covers the revisions after this one, which is at least 1 and not compacted... */
-  readonly after: number;
-  /** ...up to and including this one. */
-  readonly revision: number;
 }
 
 /** A revision at or after which the range has changed, or why there is none. */
 export type SearchResult = number | 'unchanged' | 'too costly';
 
 /**
- * Finds out whether a range has changed between two revisions, using only reads of that range.
+ * Finds out whether a range has changed between two revisions. Unless a short watch tells that
+ * (`recent-changes.ts`), it takes only reads of that range.
  *
  * If the last change includes a put, the key is still there with that revision. Otherwise the change
  * has only deleted keys, so the number of keys is lower than at the revision before. Keys that came
@@ -33,12 +31,16 @@ export type SearchResult = number | 'unchanged' | 'too costly';
  * @throws RpcError
  */
 export async function searchChange(search: ChangeSearch): Promise<SearchResult> {
-  const { kv, callOptions, range, after, revision } = search;
-  const { kvs, count } = await kv.range(
-    { ...range, revision, minModRevision: after + 1, limit: 1, keysOnly: true },
-    callOptions(),
-  );
-  if (kvs[0] !== undefined) return kvs[0].modRevision;
+  const { caller, callOptions, range, after, revision } = search;
+  const read: ReadRange = (request) => caller.call(SERVICES.kv.range, request, callOptions());
+  const sample = await read({ ...range, revision, limit: 1 });
+  const changes = await recentChanges(caller, callOptions(), search, sample);
+  if (changes !== undefined) return [...changes.values()].at(-1)?.revision ?? 'unchanged';
+  for await (const kvs of scanKeys(read, { ...range, revision })) {
+    const written = kvs.find(({ modRevision }) => modRevision > after);
+    if (written !== undefined) return written.modRevision;
+  }
+  const { count } = sample;
   const cost = COUNT_COST + count;
   const isCostly = (revision - after) * cost > MAX_SEARCH_COST;
   let step = Math.max(1, Math.min(USUAL_LIMITS.operations, Math.floor(MAX_CALL_COST / cost)));
@@ -47,7 +49,7 @@ export async function searchChange(search: ChangeSearch): Promise<SearchResult> 
       operation.range({ ...range, revision: next + index, countOnly: true }),
     );
     try {
-      const { responses } = await kv.txn({ success }, callOptions());
+      const { responses } = await caller.call(SERVICES.kv.txn, { success }, callOptions());
       for (const index of success.keys()) {
         const response = responses[index]?.response;
         next++;

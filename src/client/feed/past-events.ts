@@ -61,9 +61,9 @@ class IncompleteHistoryError extends CallError {
  * missing:
  *
  * - that of an event, or of a response that shows that the watch has caught up (`releases.ts`);
- * - that of reads which show that the range has not changed since (`change-search.ts`). This is for
- *   old releases and proxies, which cannot say that there are no more events;
- * - if those reads would cost too much, that of an event on any key: every revision has one.
+ * - that of a search which shows that the range has not changed since (`change-search.ts`). This is
+ *   for old releases and proxies, which cannot say that there are no more events;
+ * - if that search would cost too much, that of an event on any key: every revision has one.
  */
 export class PastEvents {
   readonly #options: PastEventsOptions;
@@ -169,7 +169,7 @@ export class PastEvents {
   #search(signal: AbortSignal): Promise<SearchResult> {
     const { client, callOptions } = this.#options;
     return searchChange({
-      kv: client.kv,
+      caller: client.caller,
       callOptions: () => ({ ...callOptions(), signal, expected: 'any' }),
       range: this.#range,
       after: this.#proven,

@@ -1,7 +1,9 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { shownKey } from '../../base/shown-key.js';
+import { type ReadRange, scanKeys } from '../../client/key-scan.js';
 import type { Lessor } from '../../member/lease/lessor.js';
-import type { RangeRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { RangeRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { passesFilters } from '../../protocol/proto/requests/range-rules.js';
 import type { FollowParts } from './follow-parts.js';
 import { rangeFields } from './followed-keys.js';
 
@@ -43,7 +45,8 @@ export type KeyFilter = Partial<
 >;
 
 /**
- * Counts the moved keys that the source has, and names the first of those that pass a filter.
+ * Names the first of the source's moved keys that pass a filter. If none does, `total` is the number
+ * of all its moved keys.
  * @param named gets the names
  */
 export async function movedKeysAtSource(
@@ -52,12 +55,19 @@ export async function movedKeysAtSource(
   signal?: AbortSignal,
   named = new NamedKeys(),
 ): Promise<{ readonly total: number; readonly named: NamedKeys }> {
+  const read: ReadRange = (request) => source.range(request, signal);
+  const request = RangeRequest.create(filter);
   let total = 0;
   for (const range of keys.moved) {
-    const request = { ...rangeFields(range), ...filter, keysOnly: true, limit: NAMED_KEYS + 1 };
-    const { kvs, count } = await source.range(request, signal);
-    for (const { key } of kvs) named.add(keyText(key));
-    total += count;
+    const found: KeyText[] = [];
+    for await (const kvs of scanKeys(read, { ...rangeFields(range), revision: request.revision })) {
+      total += kvs.length;
+      for (const { key, modRevision, createRevision } of kvs) {
+        if (passesFilters(request, modRevision, createRevision)) found.push(keyText(key));
+      }
+      if (found.length > NAMED_KEYS) break;
+    }
+    for (const key of found.slice(0, NAMED_KEYS + 1)) named.add(key);
   }
   return { total, named };
 }

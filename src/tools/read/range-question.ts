@@ -3,11 +3,13 @@
  * cluster answers the request itself if it can. Otherwise the keys are read from the source, and
  * `answerRange` makes the response that a server would give. `read.ts` explains questions.
  */
+import { FROM_KEY_END } from '../../base/key-range.js';
+import { type ReadRange, scanKeys } from '../../client/key-scan.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
-import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { RangeRequest, type RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { answerRange } from '../../protocol/proto/requests/range-answer.js';
-import { passesFilters } from '../../protocol/proto/requests/range-rules.js';
+import { limitOf, passesFilters, sortingOf } from '../../protocol/proto/requests/range-rules.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { requireKnownKinds } from '../decoding/selection-matches.js';
@@ -59,7 +61,8 @@ export function rangeQuestion(options: RangeQuestionOptions): Question<RangeResp
       const request = await timedRequest(source, options);
       const isLive = source.kind === 'cluster';
       const header = isLive ? await server.header() : await headerOfFile(source);
-      const served = isLive && !selection ? await serve(server, source, request) : undefined;
+      const served =
+        isLive && !selection ? await serve(options, source, request, header) : undefined;
       const state = { source, revision: request.revision || (header?.revision ?? 0) };
       yield served ?? { header, ...(await answerRange(keysOf(state, request, options), request)) };
     },
@@ -75,15 +78,43 @@ async function headerOfFile(source: KeySource): Promise<RangeResponse['header']>
  * but is joined with backups or a log, which may still have it.
  */
 async function serve(
-  server: RangeServer,
+  { server, since, until }: RangeQuestionOptions,
   source: KeySource,
   request: RangeRequest,
+  header: RangeResponse['header'],
 ): Promise<RangeResponse | undefined> {
+  const read: ReadRange = (fields) => server.range(RangeRequest.create(fields), isJoined(source));
+  // The filter that stands for a period would make etcd load the whole range at once.
+  const isPaged = (since ?? until) && request.rangeEnd.length > 0 && !request.countOnly;
   try {
-    return await server.range(request, isJoined(source));
+    if (!isPaged) return await read(request);
+    const revision = request.revision || (header?.revision ?? 0);
+    return { header, ...(await answerRange(pagedKeys(read, { ...request, revision }), request)) };
   } catch (error) {
     if (isJoined(source) && isEtcdError(error, 'Compacted')) return undefined;
     throw error;
+  }
+}
+
+/** Yields all keys of a request's range. Only those that may be in the answer have their values. */
+async function* pagedKeys(read: ReadRange, request: RangeRequest): AsyncGenerator<KeyValue> {
+  const { key, rangeEnd, revision, serializable } = request;
+  const passes = (each: KeyValue) => passesFilters(request, each.modRevision, each.createRevision);
+  // One key beyond the limit shows that there are more.
+  let missing = sortingOf(request) === 'key' ? limitOf(request) + 1 : Number.POSITIVE_INFINITY;
+  for await (const kvs of scanKeys(read, { key, rangeEnd, revision, serializable })) {
+    const [first, last] = [kvs.find(passes), kvs.findLast(passes)];
+    if (first === undefined || last === undefined || missing <= 0) {
+      yield* kvs;
+      continue;
+    }
+    const part = { key: first.key, rangeEnd: Buffer.concat([last.key, FROM_KEY_END]) };
+    const inKeyOrder = { sortOrder: 0, sortTarget: 0, limit: 0 } as const;
+    const keysOnly = request.keysOnly && sortingOf(request) !== 'value';
+    const found = await read({ ...request, ...part, ...inKeyOrder, keysOnly });
+    missing -= found.kvs.length;
+    yield* found.kvs;
+    yield* kvs.filter((each) => !passes(each));
   }
 }
 

@@ -51,6 +51,13 @@ describe('on an etcdkit member', () => {
       ),
     ).toBe('a/1\n\na/2\n\na/3\n\n');
     expect(await output(run(`get a/ --prefix --since=${second}`))).toBe('');
+    const period = `get a/ --prefix --time=${second} --since=${first} --limit=1`;
+    expect(await output(run(`${period} --order=DESCEND`))).toBe('a/3\nnewer\n');
+    expect(JSON.parse(await output(run(`${period} -w json`)))).toMatchObject({
+      kvs: [{ key: btoa('a/1') }],
+      count: 3,
+      more: true,
+    });
     expect(await output(run(`diff --since=${first} --until=${second} --summary`), 1)).toContain(
       '1 added, 0 removed, 1 changed',
     );

@@ -76,7 +76,7 @@ export function testCompleteHistory(start: () => Promise<Server>): void {
     const revision = (await root.kv.range({ key: 'other' })).header?.revision ?? 0;
     const search = (prefix: string) =>
       searchChange({
-        kv: root.kv,
+        caller: root.caller,
         callOptions: () => ({}),
         range: prefixRange(prefix),
         after: 900,

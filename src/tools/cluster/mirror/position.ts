@@ -73,10 +73,10 @@ export async function requireHistory(
   position: Position,
 ): Promise<number> {
   const header = await source.header(range.key);
-  const rollback = await source.call(async ({ kv }, options) => {
+  const rollback = await source.call(async ({ caller }, options) => {
     try {
       const seen = new SeenHistory(range, rangeReadOf(position));
-      await seen.check(header, true, (request) => kv.range(request, options));
+      await seen.check(header, true, caller, options);
       return undefined;
     } catch (error) {
       if (error instanceof RollbackError) return error;

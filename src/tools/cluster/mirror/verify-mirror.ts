@@ -115,8 +115,8 @@ export async function comparableRevisions(sides: Sides): Promise<ComparedRevisio
 /** Whether it is certain that the source has changed none of the keys between two revisions. */
 async function isUnchanged({ source, keys }: Sides, after: number, revision: number) {
   try {
-    const found = await source.call(({ kv }, options) =>
-      searchChange({ kv, callOptions: () => options, range: keys.range, after, revision }),
+    const found = await source.call(({ caller }, options) =>
+      searchChange({ caller, callOptions: () => options, range: keys.range, after, revision }),
     );
     return found === 'unchanged';
   } catch (error) {
