@@ -47,7 +47,8 @@ export function fileErrorText(operation: string, path: string, error: unknown): 
 export function failureText(error: unknown): string {
   if (!isError(error)) return String(error);
   const refusal = diskRefusalOf(error);
-  if (refusal === undefined) return error.message;
+  // A temporary file or a backup has its own advice, and needs no restart.
+  if (refusal === undefined || refusal instanceof NoRoomError) return error.message;
   const text = fileErrorText(refusal.syscall ?? 'write', placeOf(refusal) ?? '', refusal);
   const told = `${text} (${errorCodeOf(refusal)})`;
   const remedy = REMEDIES[errorCodeOf(refusal)] ?? '';

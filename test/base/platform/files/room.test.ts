@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { failureText } from '../../../../src/base/platform/files/file-error-text.js';
 import type { Fs } from '../../../../src/base/platform/files/fs.js';
 import { isNoRoom } from '../../../../src/base/platform/files/no-room.js';
 import { hasRoom, RoomGuard } from '../../../../src/base/platform/files/room.js';
@@ -64,6 +65,11 @@ describe('a guarded file', () => {
     expect(isNoRoom(new Error('wrapped', { cause: error }))).toBe(true);
     expect(isNoRoom(new Error('another'))).toBe(false);
     expect(await fs.readDirectory('/')).toEqual([]);
+  });
+
+  it("is not a reason to restart the server, in the server's log", async () => {
+    const text = await stream(diskOf(100 * MB, 0), 1).catch(failureText);
+    expect(text).toMatch(/^[^;]*kept in reserve\)$/);
   });
 
   it('notices what another program writes meanwhile', async () => {
