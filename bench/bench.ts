@@ -13,6 +13,7 @@ import { FilesBench } from './files-bench.js';
 import { findFigures } from './find-bench.js';
 import { FlagBench } from './flag-bench.js';
 import { followFigures } from './follow-bench.js';
+import { footprintFigures } from './footprint/footprint-bench.js';
 import { goClientFigures } from './go-client-bench.js';
 import { includedFilesFigures } from './included-files-bench.js';
 import { largeFigures } from './large-bench.js';
@@ -151,6 +152,7 @@ export class Bench {
     if (only.includes('stored-state')) figures.push(...(await storedStateFigures(this.#parts)));
     if (only.includes('past') || only.includes('fortnight'))
       figures.push(...(await pastFigures(this.#parts)));
+    if (only.includes('footprint')) figures.push(...(await footprintFigures(this.#parts)));
     if (only.includes('find')) figures.push(...(await findFigures(this.#parts)));
     if (only.includes('prometheus')) figures.push(...(await prometheusFigures(this.#parts)));
     if (only.includes('server-log')) figures.push(...(await serverLogFigures(this.#parts)));

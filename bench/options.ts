@@ -26,6 +26,10 @@ export interface BenchOptions {
   readonly megabytes: number;
   /** Number of rounds of changes in the workload `apiserver`. */
   readonly rounds: number;
+  /** Number of keys, and of uncompacted revisions, in the workload `footprint`. */
+  readonly objects: number;
+  /** A regular expression for the titles of the commands in the workload `footprint`. */
+  readonly rows: string;
   readonly jsonFile: string | undefined;
   /** Directory for the CPU profiles of our server; undefined disables profiling. */
   readonly profileDirectory: string | undefined;
@@ -38,9 +42,9 @@ export const USAGE = `npm run bench -- [options]
 Measures this server and a real etcd side by side, with the same load, on the same disk.
 
   --only LIST      workloads: ${WORKLOAD_NAMES.join(',')}
-                   Default: all but everyday, large, light-load, list, stalled-snapshot, steady;
-                   apiserver only with Kubernetes in $ETCDKIT_KUBERNETES_BIN_DIR; go-client only
-                   with --benchmark
+                   Default: all but everyday, footprint, large, light-load, list, stalled-snapshot,
+                   steady; apiserver only with Kubernetes in $ETCDKIT_KUBERNETES_BIN_DIR; go-client
+                   only with --benchmark
   --server WHICH   ours, etcd or both (default both; with --profile: ours)
   --seconds N      measured time of one run (default 4)
   --runs N         runs per workload and server, of which the median counts (default 3)
@@ -55,6 +59,8 @@ Measures this server and a real etcd side by side, with the same load, on the sa
   --megabytes N    size of the database for included-files, and for everyday, which needs zstd
                    (default 200)
   --rounds N       rounds of changes for apiserver (default 15)
+  --objects N      keys, and uncompacted revisions, for footprint (default 15000)
+  --rows PATTERN   commands for footprint, such as 'history|revert' (default: all)
   --json FILE      write all results there, too
   --profile DIR    write a CPU profile of our server for each workload to DIR, and a summary
   --check          exit with 1 if a target is missed
@@ -82,6 +88,8 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
       gigabytes: { type: 'string', default: '2' },
       megabytes: { type: 'string', default: '200' },
       rounds: { type: 'string', default: '15' },
+      objects: { type: 'string', default: '15000' },
+      rows: { type: 'string', default: '' },
       json: { type: 'string' },
       profile: { type: 'string' },
       check: { type: 'boolean', default: false },
@@ -103,6 +111,8 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
     gigabytes: positive('gigabytes', values.gigabytes),
     megabytes: positive('megabytes', values.megabytes),
     rounds: positive('rounds', values.rounds),
+    objects: positive('objects', values.objects),
+    rows: values.rows,
     jsonFile: values.json,
     profileDirectory: values.profile,
     check: values.check,
@@ -113,6 +123,7 @@ function workloadsOf(list: string | undefined, hasBenchmark: boolean): readonly 
   if (list === undefined) {
     const left: WorkloadName[] = [
       'everyday',
+      'footprint',
       'large',
       'light-load',
       'list',

@@ -86,12 +86,15 @@ export async function requireAnswer(
   {
     answer = 'data.release: ',
     environment = {},
-  }: { answer?: string; environment?: NodeJS.ProcessEnv } = {},
+    exitCode = 0,
+  }: { answer?: string; environment?: NodeJS.ProcessEnv; exitCode?: number } = {},
 ): Promise<void> {
   const { stdout, stderr } = await promisify(execFile)(command, args, {
     maxBuffer: 2 ** 28,
     env: { ...process.env, ...environment },
-  });
+  }).catch((error: { code: unknown; stdout: string; stderr: string }) =>
+    error.code === exitCode ? error : Promise.reject(error),
+  );
   if (!stdout.includes(answer) || stderr.includes('left out'))
     throw new Error(`${args.join(' ')} shows no change:\n${stderr}`);
 }

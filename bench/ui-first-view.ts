@@ -6,14 +6,19 @@ import { peakOf, type ToolRun } from './tool-process.js';
 /** The requests of a browser for the first view. Those of one step are sent together. */
 const STEPS = [[''], ['page.js', 'page.css'], ['api/overview'], ['api/activity', 'api/changes']];
 
-/**
- * Measures from the start of `etcdkit ui` until it has answered all that the first view needs.
- * @param query chooses the period of the view
- */
+interface ViewOptions {
+  /** Chooses the period of the view. */
+  readonly query?: string;
+  readonly environment?: NodeJS.ProcessEnv;
+  /** Makes further requests after the first view. Its time does not count. */
+  readonly whileOpen?: (get: (path: string) => Promise<void>) => Promise<void>;
+}
+
+/** Measures from the start of `etcdkit ui` until it has answered all that the first view needs. */
 export async function firstView(
   program: ServerProgram,
   flags: readonly string[],
-  { query = '', environment = {} }: { query?: string; environment?: NodeJS.ProcessEnv } = {},
+  { query = '', environment = {}, whileOpen }: ViewOptions = {},
 ): Promise<ToolRun> {
   const started = performance.now();
   const child = spawn(program.command, [...program.args, 'ui', ...flags], {
@@ -29,7 +34,9 @@ export async function firstView(
       if (!response.ok) throw new Error(`ui: ${path}: ${body}`);
     };
     for (const paths of STEPS) await Promise.all(paths.map(get));
-    return { seconds: (performance.now() - started) / 1000, peak: peakOf(child.pid) };
+    const run = { seconds: (performance.now() - started) / 1000, peak: peakOf(child.pid) };
+    await whileOpen?.(get);
+    return run;
   } finally {
     child.kill();
     await ended;

@@ -55,6 +55,7 @@ export const WORKLOAD_NAMES = [
   'prometheus',
   'past',
   'fortnight',
+  'footprint',
   'large',
   'light-load',
   'stalled-snapshot',

@@ -30,6 +30,24 @@ function row({ title, unit, values: { ours, etcd } }: TableFigure): string[] {
   ];
 }
 
+/**
+ * Returns a table of what commands cost etcd. Each row is a figure, and the indented ones after it.
+ * @throws Error if there is no figure, or one lacks its value
+ */
+export function footprintTable(figures: readonly TableFigure[]): string {
+  const rows: string[][] = [];
+  const columns = new Set(['command', "etcd's CPU time, in snapshots"]);
+  for (const { title, unit, values } of figures) {
+    if (values.ours === undefined) throw new Error(`${title} lacks a value`);
+    if (title.startsWith(' ')) {
+      columns.add(title.trim());
+      rows.at(-1)?.push(`${rounded(values.ours, 2)} ${unit}`);
+    } else rows.push([title.replace(/^[^,]+/, '`$&`'), rounded(values.ours, 2)]);
+  }
+  if (rows.length === 0) throw new Error('the bench has measured nothing');
+  return table([...columns], rows);
+}
+
 function comparatives(unit: string): [better: string, worse: string] {
   if (unit.endsWith('B')) return ['smaller', 'larger'];
   if (unit.startsWith('%')) return ['less busy', 'busier'];

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { BenchOptions } from '../../bench/options.js';
 import type { Figure } from '../../bench/results.js';
-import { figureTable, withFigures } from './figure-tables.js';
+import { figureTable, footprintTable, withFigures } from './figure-tables.js';
 import { withHeadlines } from './headline-figures.js';
 
 const PAGE = 'docs/performance.md';
@@ -15,12 +15,18 @@ interface Table {
   readonly args: string;
   /** Matches the titles of the figures that the page leaves out. */
   readonly without?: RegExp;
+  /** Default: etcdkit beside etcd. */
+  readonly format?: typeof figureTable;
 }
 
 /** The tables of the page, by the names in its comments. */
 const TABLES: Readonly<Record<string, Table>> = {
   everyday: { args: '--only everyday --runs 3 --megabytes 200', without: /memory/ },
   'everyday-large': { args: '--only everyday --runs 3 --megabytes 2000' },
+  footprint: {
+    args: '--only footprint --runs 3 --objects 150000 --seconds 30',
+    format: footprintTable,
+  },
   'go-client': { args: '--only go-client --runs 3', without: /CPU/ },
   apiserver: { args: '--only apiserver --runs 1', without: /idle|resident/ },
   'light-load': { args: '--only light-load --runs 3' },
@@ -45,17 +51,23 @@ export function measure(args: readonly string[]): void {
     },
   });
   const { etcd, benchmark } = values;
-  if (etcd === undefined || benchmark === undefined) throw new Error('give --etcd and --benchmark');
+  if (etcd === undefined) throw new Error('give --etcd');
+  if (benchmark === undefined && values.tables.includes('go-client'))
+    throw new Error('the table go-client needs --benchmark');
   const tables = values.tables.split(',').map((name) => {
     const table = TABLES[name];
     if (table === undefined) throw new Error(`no table ${name}: ${Object.keys(TABLES).join(', ')}`);
     return { name, ...table };
   });
-  for (const { name, args: own, without } of tables) {
-    const programs = ['--etcd', etcd, '--benchmark', benchmark];
+  for (const { name, args: own, without, format = figureTable } of tables) {
+    const programs = [
+      '--etcd',
+      etcd,
+      ...(benchmark === undefined ? [] : ['--benchmark', benchmark]),
+    ];
     const { options, figures } = runBench([...own.split(' '), ...programs, ...positionals]);
     const shown = figures.filter(({ title }) => without?.test(title) !== true);
-    const text = `${figureTable(shown)}\n\n${conditions(options)}`;
+    const text = `${format(shown)}\n\n${conditions(options)}`;
     const page = withFigures(readFileSync(PAGE, 'utf8'), name, text);
     writeFileSync(PAGE, page);
     writeFileSync('README.md', withHeadlines(readFileSync('README.md', 'utf8'), page));

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import type { Figure } from '../../bench/results.js';
 import { hasRealEtcd } from '../support/real-etcd.js';
+import { REAL_ETCD } from '../support/real-programs.js';
 import { tempDir } from '../support/temp-dir.js';
 
 const RUN = fileURLToPath(new URL('../../bench/run.js', import.meta.url));
@@ -19,6 +20,19 @@ describe.skipIf(!hasRealEtcd)('npm run bench', () => {
     expect(figures.map(({ title }) => title)).toContain("a new member's catch-up");
     for (const { title, values } of figures) expect(values.ours, title).toBeGreaterThan(0);
     expect(readdirSync(directory)).toEqual(['figures.json']);
+  });
+
+  test('measures what the chosen commands cost etcd', async () => {
+    const directory = await tempDir();
+    const json = join(directory, 'figures.json');
+    const args = ['--only=footprint', '--objects=300', '--rows=diff', '--runs=1', '--json', json];
+    execFileSync(process.execPath, [RUN, ...args, '--etcd', REAL_ETCD, '--dir', directory], {
+      stdio: 'pipe',
+    });
+    const { figures }: { figures: Figure[] } = JSON.parse(readFileSync(json, 'utf8'));
+    const rows = figures.filter(({ unit }) => unit === 'snapshots');
+    expect(rows.map(({ title }) => title)).toEqual(['etcdctl snapshot save', 'diff --rev']);
+    for (const { title, values } of rows) expect(values.ours, title).toBeGreaterThan(0);
   });
 
   test('refuses a profile unless only etcdkit is measured', () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { figureTable, withFigures } from '../../scripts/docs/figure-tables.js';
+import { figureTable, footprintTable, withFigures } from '../../scripts/docs/figure-tables.js';
 import { withHeadlines } from '../../scripts/docs/headline-figures.js';
 import { readDocument } from './markdown.js';
 
@@ -17,6 +17,19 @@ it.each([
 
 it('a figure of only one program is refused', () => {
   expect(() => figureTable([{ title: 'work', unit: 's', values: { ours: 1 } }])).toThrow('work');
+});
+
+it('the costs of a command share a row', () => {
+  const figures = ['doctor', 'ui, first page'].flatMap((title) => [
+    { title, unit: 'snapshots', values: { ours: 0.123 } },
+    { title: '  answer after', unit: 's', values: { ours: 2 } },
+  ]);
+  expect(footprintTable(figures).split('\n')).toEqual([
+    "| command | etcd's CPU time, in snapshots | answer after |",
+    '|---|---|---|',
+    '| `doctor` | 0.12 | 2 s |',
+    '| `ui`, first page | 0.12 | 2 s |',
+  ]);
 });
 
 it('only the named table of a page is replaced', () => {
