@@ -198,6 +198,12 @@ export function logText(error: RpcError): string {
   return grpcErrorText(new RpcError(error.code, description));
 }
 
+/** Returns the message of an error as one line, with the reasons why there was no connection. */
+export function diagnosedMessage(error: unknown): string {
+  const reasons = diagnosesOf(error).map(diagnosisText).join('; ');
+  return reasons === '' ? errorMessage(error) : `${errorMessage(error)}: ${reasons}`;
+}
+
 /** Returns the connection diagnoses of an error; the list may be empty. */
 export function diagnosesOf(error: unknown): readonly ConnectionDiagnosis[] {
   return error instanceof CallError ? error.diagnoses : [];

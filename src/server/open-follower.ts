@@ -31,7 +31,7 @@ export async function openFollower(
 ): Promise<{ readonly follower: Follower; readonly jobs: BackgroundJob[] }> {
   const { follow, platform } = options;
   const { fs, clock, random } = platform;
-  const client = await openRemoteCluster(follow.source, {
+  const client = openRemoteCluster(follow.source, {
     clock,
     random,
     keepaliveMillis: KEEPALIVE_MILLIS,

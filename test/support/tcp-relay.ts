@@ -21,6 +21,8 @@ export interface Relay {
   readonly bytes: number;
   /** Whether the fault has happened. */
   readonly hasFailed: boolean;
+  /** Closes the connections that are open now. */
+  cut(): void;
   close(): void;
 }
 
@@ -74,6 +76,7 @@ export async function startRelay(target: string, options: RelayOptions = {}): Pr
     get hasFailed() {
       return hasFailed;
     },
+    cut,
     close() {
       server.close();
       cut();

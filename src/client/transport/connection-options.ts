@@ -8,7 +8,10 @@ export interface MessageLimits {
   readonly maxReceiveBytes: number;
 }
 
-/** TLS settings of a client. Certificates and keys are PEM, or the paths of such files. */
+/**
+ * TLS settings of a client. Certificates and keys are PEM, or the paths of such files, which are
+ * read again for each connection.
+ */
 export interface ClientTlsOptions {
   /**
    * Authorities that may sign the server's certificate. Default: the system's trusted authorities.

@@ -13,6 +13,7 @@ import {
   tlsExpected,
 } from '../failed-connection.js';
 import type { ConnectionOptions } from './connection-options.js';
+import { currentTls } from './current-tls.js';
 import { dial, tunnelTo, whenConnected } from './dial.js';
 
 /** How long to wait for the answer to a probe, which finds out what protocol a server speaks. */
@@ -36,17 +37,24 @@ export async function diagnoseAttempt(
   attempt: FailedAttempt,
   error: Error | undefined,
 ): Promise<ConnectionDiagnosis> {
-  const { stage } = attempt;
-  const { text, secure } = attempt.endpoint;
-  if (isTunnelError(error)) return proxyFailure(text, error.message);
-  const hasCertificate = attempt.options.tls.cert !== undefined;
-  const known = diagnoseFailure(text, stage, error, { secure, hasCertificate });
+  if (isTunnelError(error)) return proxyFailure(attempt.endpoint.text, error.message);
+  const known = diagnoseError(attempt, error);
   try {
     return (await diagnoseByProbes(attempt, error)) ?? known;
   } catch (failure) {
     if (isTunnelError(failure)) return known;
     throw failure;
   }
+}
+
+function diagnoseError(attempt: FailedAttempt, error: Error | undefined): ConnectionDiagnosis {
+  const { text, secure } = attempt.endpoint;
+  const { cert, staleness } = currentTls(attempt.options.tls);
+  const facts = { secure, hasCertificate: cert !== undefined };
+  const found = diagnoseFailure(text, attempt.stage, error, facts);
+  if (found.layer !== 'tls' || staleness === undefined) return found;
+  const { problem, cause = problem } = found;
+  return { ...found, problem: `${problem}; ${staleness}`, cause: `${cause}; ${staleness}` };
 }
 
 function isTunnelError(error: unknown): error is Error {
@@ -60,11 +68,16 @@ function isTunnelError(error: unknown): error is Error {
  */
 async function diagnoseByProbes(
   attempt: FailedAttempt,
-  error: Error | undefined,
+  error: NodeJS.ErrnoException | undefined,
 ): Promise<ConnectionDiagnosis | undefined> {
   const { stage, signal } = attempt;
   const { text, secure } = attempt.endpoint;
   if (signal.aborted) return undefined;
+  if (secure && stage === 'http2' && error?.syscall === 'write') {
+    // The server has hung up before our first write, and an alert that gave its reason is lost.
+    const { alert } = await probeTls(attempt, 'data');
+    return alert && diagnoseError(attempt, alert);
+  }
   if (secure) {
     const mayBePlaintext = stage === 'tls' && hasEnded(error);
     if (!mayBePlaintext || !isPlaintext(await probeFirstBytes(attempt))) return undefined;
@@ -73,30 +86,45 @@ async function diagnoseByProbes(
   if (stage !== 'http2') return undefined;
   const firstBytes = await probeFirstBytes(attempt);
   // A TLS server closes a plaintext connection, usually without an alert.
-  if (firstBytes.length === 0 && !signal.aborted && (await speaksTls(attempt))) {
+  if (
+    firstBytes.length === 0 &&
+    !signal.aborted &&
+    (await probeTls(attempt, 'secureConnect')).speaksTls
+  ) {
     return tlsExpected(text);
   }
   return diagnoseFirstBytes(text, firstBytes);
 }
 
-/** Returns true if the server answers a TLS handshake, even with an alert. */
-async function speaksTls(attempt: FailedAttempt): Promise<boolean> {
+interface TlsProbe {
+  /** Whether the server has answered the handshake, even with an alert. */
+  readonly speaksTls: boolean;
+  readonly alert?: Error;
+}
+
+/** Makes a TLS handshake, sends nothing else, and waits for an event of the socket or its end. */
+async function probeTls(
+  attempt: FailedAttempt,
+  until: 'secureConnect' | 'data',
+): Promise<TlsProbe> {
   const { endpoint, options, signal } = attempt;
   const tunnel = await tunnelTo(endpoint, options.clock, signal, PROBE_TUNNEL_MILLIS);
   const socket = dial({ ...endpoint, secure: true }, options.tls, tunnel);
   return new Promise((resolve) => {
-    const settle = (answer: boolean): void => {
+    const settle = (answer: TlsProbe): void => {
       timer.cancel();
       signal.removeEventListener('abort', giveUp);
       socket.destroy();
       resolve(answer);
     };
-    const giveUp = (): void => settle(false);
+    const giveUp = (): void => settle({ speaksTls: false });
     const timer = options.clock.setTimer(PROBE_TIMEOUT_MILLIS, giveUp);
     signal.addEventListener('abort', giveUp, { once: true });
-    socket.on('error', (error: NodeJS.ErrnoException) => settle(isTlsAlert(error)));
+    socket.on('error', (error: NodeJS.ErrnoException) =>
+      isTlsAlert(error) ? settle({ speaksTls: true, alert: error }) : giveUp(),
+    );
     socket.on('close', giveUp);
-    socket.once('secureConnect', () => settle(true));
+    socket.once(until, () => settle({ speaksTls: true }));
   });
 }
 

@@ -9,6 +9,7 @@ import {
 import { ciphersForGoKeys } from '../../protocol/tls/tls-ciphers.js';
 import type { Endpoint } from '../endpoint.js';
 import type { ClientTlsOptions } from './connection-options.js';
+import { currentTls } from './current-tls.js';
 
 /**
  * Time limit of a connection attempt, until the server's SETTINGS frame arrives. This is grpc's
@@ -55,6 +56,7 @@ export function dial(
   if (address === undefined) throw new Error(`cannot dial ${endpoint.text}`);
   if (!endpoint.secure) return tunnel ?? connectTcp({ ...address, noDelay: true });
   const host = target.kind === 'tcp' ? target.host : 'localhost';
+  const { ca, cert, key } = currentTls(tls);
   const socket = nodeTls().connect({
     ...(tunnel === undefined ? address : { socket: tunnel }),
     ALPNProtocols: [...protocols],
@@ -66,9 +68,9 @@ export function dial(
     // TLS does not allow an IP address in the server name extension.
     ...(isIP(tls.serverName ?? host) === 0 ? { servername: tls.serverName ?? host } : {}),
     // OpenSSL uses these CA certificates to complete the chain of the client's certificate.
-    ca: tls.cert === undefined ? [] : (tls.ca ?? []),
-    cert: tls.cert,
-    key: tls.key,
+    ca: cert === undefined ? [] : (ca ?? []),
+    cert,
+    key,
   });
   // Until it is connected, the socket may be replaced by one for the next address of the host.
   whenConnected(tunnel ?? socket, () => recordHandshake(socket, 'server'));

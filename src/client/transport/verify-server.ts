@@ -13,12 +13,13 @@ import {
 } from '../../protocol/tls/x509/trusted-certificates.js';
 import type { Endpoint } from '../endpoint.js';
 import type { ClientTlsOptions } from './connection-options.js';
+import { currentTls } from './current-tls.js';
 
 const trusted = new WeakMap<ClientTlsOptions, Promise<TrustedCertificates>>();
 
 /**
  * Returns the authorities that may sign a server's certificate: the authorities in the options or,
- * by default, the system's trusted authorities. The certificates are read only once.
+ * by default, the system's trusted authorities. The certificates are parsed only once.
  */
 async function authoritiesOf(tls: ClientTlsOptions): Promise<TrustedCertificates> {
   if (tls.ca === undefined) return systemTrustedCertificates();
@@ -40,7 +41,8 @@ export async function verifyServer(
   tls: ClientTlsOptions,
 ): Promise<void> {
   if (!(socket instanceof TLSSocket)) return;
-  const roots = tls.insecureSkipVerify === true ? undefined : (await authoritiesOf(tls)).pool;
+  const roots =
+    tls.insecureSkipVerify === true ? undefined : (await authoritiesOf(currentTls(tls))).pool;
   const names = namesOf(target, tls);
   verifyPeer(socket, { role: 'server', roots, ...names, nowMillis: nodeClock.wallMillis() });
 }

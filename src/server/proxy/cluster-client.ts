@@ -17,9 +17,8 @@ const SYNC_MILLIS = 5000;
  * would run the requests of all proxy clients as that user.
  * @throws Error with etcd's text
  */
-export function refuseCommonName(tls: ClientTlsOptions | undefined, path: string): void {
-  if (tls?.cert === undefined) return;
-  const [leaf] = pemBlocks(Buffer.from(tls.cert));
+export function refuseCommonName(certificate: string, path: string): void {
+  const [leaf] = pemBlocks(Buffer.from(certificate));
   const name = leaf === undefined ? '' : parseCertificate(leaf.bytes).subject.commonName;
   if (name !== '') throw new Error(`cert has non empty Common Name (${name}): ${path}`);
 }

@@ -4,6 +4,7 @@ import { errorMessage } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { ETCD_VERSION } from '../../base/version.js';
 import { Client } from '../../client/client.js';
+import { tlsOfFlags } from '../../client/tls-files.js';
 import type { ClientTlsOptions } from '../../client/transport/connection-options.js';
 import { Clients, clientMemory } from '../../protocol/grpc/clients/clients.js';
 import { Http2Transport } from '../../protocol/grpc/http2/http2-transport.js';
@@ -19,7 +20,6 @@ import { createRpcMetrics } from '../metrics/rpc-metrics.js';
 import { createServerMetrics } from '../metrics/server-metrics.js';
 import { nodePlatform } from '../platform.js';
 import type { PprofEndpoints } from '../profiling/pprof-endpoints.js';
-import { readTlsFiles } from '../remote-cluster.js';
 import { Namespace } from './cluster/namespace.js';
 import { createClusterClient, refuseCommonName, syncEndpoints } from './cluster-client.js';
 import { discoverServers } from './discovery.js';
@@ -83,7 +83,7 @@ async function start(
     runtimeVersion: host.runtimeVersion,
     features: resolveFeatureGates(new Map()),
   });
-  const self = await clientOfProxy(flags, logger);
+  const self = clientOfProxy(flags, logger);
   cleanups.add(() => self?.close());
   const [member = ''] = [...endpoints].sort(() => random.float() - 0.5);
   const profiles = flags['enable-pprof'] ? await startProfiles(logger) : undefined;
@@ -204,13 +204,15 @@ async function connectToCluster(
   const { clock } = nodePlatform;
   const discovered = await discoverServers({ ...flags, caFile: flags.cacert, clock, logger });
   const endpoints = discovered.length > 0 ? discovered.map(({ url }) => url) : flags.endpoints;
-  const tls = await readTlsFiles({
-    cert: flags.cert,
-    key: flags.key,
-    ca: flags.cacert,
-    insecureSkipVerify: flags['insecure-skip-tls-verify'],
-  });
-  refuseCommonName(tls, flags.cert);
+  const tls = tlsOfFlags(
+    {
+      cert: flags.cert,
+      key: flags.key,
+      ca: flags.cacert,
+      insecureSkipVerify: flags['insecure-skip-tls-verify'],
+    },
+    (certificate) => refuseCommonName(certificate, flags.cert),
+  );
   if (tls?.insecureSkipVerify === true) {
     logger.warn(
       '--insecure-skip-tls-verify was given: the certificates of the etcd servers are not checked',
@@ -224,11 +226,11 @@ async function connectToCluster(
  * Creates the client that the proxy uses to check its own health. Returns undefined if the proxy
  * advertises no URL.
  */
-async function clientOfProxy(flags: GrpcProxyFlags, logger: Logger): Promise<Client | undefined> {
+function clientOfProxy(flags: GrpcProxyFlags, logger: Logger): Client | undefined {
   const url = flags['advertise-client-url'];
   if (url === '') return undefined;
   const isAutomatic = listenerTlsConfig(flags).isAutomatic;
-  const tls = await readTlsFiles({
+  const tls = tlsOfFlags({
     cert: flags['cert-file'],
     key: flags['key-file'],
     ca: flags['trusted-ca-file'],

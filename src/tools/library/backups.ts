@@ -4,7 +4,7 @@ import { nodeEnvironment } from '../../base/platform/process/node-environment.js
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
-import { withTlsFiles } from '../../client/tls-files.js';
+import { isPlain, withTlsFiles } from '../../client/tls-files.js';
 import { COMPRESSIONS } from '../backup/compression/compression-kind.js';
 import { doubtFailure, doubtText } from '../backup/doubt.js';
 import { encryptionKeys } from '../backup/encryption/encryption-keys.js';
@@ -70,17 +70,21 @@ export async function makeBackup(
   }
   const clients: Client[] = [];
   const source = async (): Promise<SnapshotSource> => {
-    const { endpoints } = cluster;
+    const given = cluster.endpoints;
+    const endpoints = typeof given === 'string' ? given.split(',') : given;
+    // The files are opened once for all members, because they may be pipes.
+    const secure = endpoints.find((endpoint) => !isPlain(endpoint));
+    const { tls } = withTlsFiles({ ...cluster, endpoints: secure ?? endpoints });
     const choice = await chooseMember({
-      endpoints: typeof endpoints === 'string' ? endpoints.split(',') : endpoints,
+      endpoints,
       async connect(endpoint) {
-        const client = new Client(withTlsFiles({ ...cluster, endpoints: [endpoint] }));
+        const client = new Client({ ...cluster, tls, endpoints: [endpoint] });
         clients.push(client);
         return client;
       },
       callOptions: deadlines(cluster, signal),
       clock: nodeClock,
-      http: { tls: cluster.tls, environment: cluster.environment ?? {} },
+      http: { tls, environment: cluster.environment ?? {} },
     });
     if ('source' in choice) return choice.source;
     throw choice.failures[0]?.error ?? new ToolError('invalid-argument', 'there are no endpoints');

@@ -4,14 +4,10 @@
  * flag concerns TLS.
  */
 
-import { readFileSync } from 'node:fs';
-import { toUtf8 } from '../../../base/decode-text.js';
 import { errorMessage } from '../../../base/errors.js';
-import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { ClientOptions } from '../../../client/client.js';
-import { loadKeyPair } from '../../../protocol/tls/key-pair.js';
-import { parseTrustedCertificates } from '../../../protocol/tls/x509/trusted-certificates.js';
-import { badArguments, type CommandFailure } from '../../exit.js';
+import { tlsOfFlags } from '../../../client/tls-files.js';
+import { badArguments } from '../../exit.js';
 import type { GlobalValues } from '../catalog/global-flags.js';
 
 export type TlsOptions = NonNullable<ClientOptions['tls']>;
@@ -36,58 +32,21 @@ export function tlsOptions(
 ): TlsOptions | undefined {
   for (const name of ['cert', 'key', 'cacert'] as const) {
     if (given.has(name) && flags[name] === '') {
-      throw badTls(`empty string is passed to --${name} option`);
+      throw badArguments(`empty string is passed to --${name} option`);
     }
   }
   const { cert, key, cacert } = flags;
-  if ((cert === '') !== (key === '')) {
-    throw badTls(`KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`);
-  }
   const insecureSkipVerify = flags['insecure-skip-tls-verify'];
-  const asked = cert !== '' || cacert !== '' || discoveryName !== undefined;
-  if (!asked && flags['insecure-transport'] && !insecureSkipVerify) return undefined;
-  return {
-    insecureSkipVerify,
-    ...(cert === '' ? {} : readPair(cert, key)),
-    ...(cacert === '' ? {} : { ca: readAuthorities(cacert) }),
-    serverName: discoveryName,
-  };
-}
-
-function readPair(certPath: string, keyPath: string): Pick<TlsOptions, 'cert' | 'key'> {
-  const cert = readPem(certPath);
-  const key = readPem(keyPath);
-  const pair = checkTls(() => loadKeyPair(cert, key));
-  return { cert: pair.certificate, key: pair.key };
-}
-
-/**
- * Reads trusted certificates. As in etcdctl, a file with no certificates is accepted, and no server
- * is trusted in that case.
- */
-function readAuthorities(path: string): Buffer {
-  const pem = readPem(path);
-  checkTls(() => parseTrustedCertificates(pem));
-  return pem;
-}
-
-/** Turns an error in certificates or keys into a CommandFailure, before the command connects. */
-function checkTls<Checked>(check: () => Checked): Checked {
   try {
-    return check();
+    const tls = tlsOfFlags({
+      ca: cacert,
+      cert,
+      key,
+      insecureSkipVerify,
+      serverName: discoveryName,
+    });
+    return tls ?? (flags['insecure-transport'] ? undefined : {});
   } catch (error) {
-    throw badTls(errorMessage(error));
+    throw badArguments(errorMessage(error));
   }
-}
-
-function readPem(path: string): Buffer {
-  try {
-    return toUtf8(readFileSync(path));
-  } catch (error) {
-    throw badTls(fileErrorText('open', path, error));
-  }
-}
-
-function badTls(message: string): CommandFailure {
-  return badArguments(message);
 }

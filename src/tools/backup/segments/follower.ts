@@ -1,8 +1,9 @@
 import { doublingMillis } from '../../../base/backoff.js';
-import { errorMessage, isError } from '../../../base/errors.js';
+import { isError } from '../../../base/errors.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { pause } from '../../../base/platform/time/pause.js';
 import { ToolError } from '../../../base/tool-error.js';
+import { diagnosedMessage } from '../../../client/errors.js';
 import { RpcError } from '../../../protocol/proto/errors.js';
 import { SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
 import { isoText } from '../period.js';
@@ -213,7 +214,7 @@ export class Follower {
         const mayPass = error instanceof ReconnectedError || isTemporary(error);
         if (!(extension.isWaitingForStore && canGoOn && mayPass)) throw error;
         this.#backups.distrust();
-        if (!hasReported) onEvent({ kind: 'problem', problem: errorMessage(error) });
+        if (!hasReported) onEvent({ kind: 'problem', problem: diagnosedMessage(error) });
         hasReported = true;
         await pause(FIRST_PAUSE_MILLIS, { clock, signal });
       }

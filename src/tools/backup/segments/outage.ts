@@ -1,4 +1,4 @@
-import { errorMessage } from '../../../base/errors.js';
+import { diagnosedMessage } from '../../../client/errors.js';
 import { StoreError } from '../store.js';
 import type { FollowerOptions } from './follower-options.js';
 
@@ -41,7 +41,7 @@ export class Outage {
     onOutcome?.(false);
     const seconds = Math.round((now - this.#sinceMillis) / 1000);
     const lasting = seconds === 0 ? '' : ` for ${seconds} s`;
-    const problem = `cannot store changes${lasting}: ${errorMessage(error)}`;
+    const problem = `cannot store changes${lasting}: ${diagnosedMessage(error)}`;
     if (this.leftMillis === 0) throw new GaveUpError(problem, { cause: error });
     onEvent({ kind: 'problem', problem });
   }

@@ -7,6 +7,7 @@
 
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { Client } from '../../../client/client.js';
+import { currentTls } from '../../../client/transport/current-tls.js';
 import { isUnanswered } from '../../../client/unanswered.js';
 import { RpcError } from '../../../protocol/proto/errors.js';
 import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
@@ -144,7 +145,8 @@ function withoutFailedGuesses(
 }
 
 function clientCertificateOf({ tls }: ClusterAccess): Facts['clientCertificate'] {
-  const [own] = tls?.cert === undefined ? [] : parseCertificates(Buffer.from(tls.cert));
+  const { cert } = currentTls(tls ?? {});
+  const [own] = cert === undefined ? [] : parseCertificates(Buffer.from(cert));
   return own && certificateFacts(own, nodeClock.wallMillis());
 }
 
