@@ -3,6 +3,7 @@
  * from what the disks hold at each step, with each part of them being the slowest in turn.
  */
 
+import { silentLogger } from '../../src/base/logger.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { LocalMember } from '../../src/member/local-member.js';
@@ -89,7 +90,12 @@ async function expectRecovery(remains: Remains, writer: Writer, isAlone: boolean
   }
   // The rows are in memory. Without this file, a leader's database would be taken for etcd's own.
   await (await fs.open(`${SNAP}/db.lmdb`, { create: true, write: true })).close();
-  const { member } = await openInMemory(remains.disks, { compactionSleepMillis: 0 });
+  const { member } = await openInMemory(
+    remains.disks,
+    { electionTicks: SETTINGS.electionTicks, compactionSleepMillis: 0 },
+    // A follower whose log has lost entries logs an error, and then waits for its peers.
+    { logger: { ...silentLogger, error: (message) => expect.fail(message) } },
+  );
   try {
     expect(member.isCatchingUp, 'the log has lost entries').toBe(false);
     member.start();
@@ -143,10 +149,11 @@ describe.each<SlowPart>(['database', 'WAL', 'snapshot files'])('with a slow %s',
     const { finished } = await member.propose('compaction', request, payload);
     acknowledged.compactRevision = request.revision;
     await Promise.all([write(), finished]);
-    await until('a file of the WAL is released', async () => {
+    // Without a next write, nothing takes the commit index to the disk in passing.
+    for (let count = 0; count < 8; count++) {
       acknowledged.revision = await writer.put();
-      return remains.some(({ isPurged }) => isPurged);
-    });
+      await disks.untilIdle();
+    }
     await member.stop();
     await expectRecoveries(remains, writer, true);
   });

@@ -9,15 +9,18 @@ const SLOW_TURNS = 40;
 
 export type SlowPart = 'database' | 'WAL' | 'snapshot files';
 
-/** A member's disks, which call `onStep` before each operation on a file, and around each commit. */
+/** A member's disks, which call `onStep` before each write and sync, and around each commit. */
 export class RecordedDisks implements MemberDisks {
   readonly fs = new SimulatedFs({
-    pace: (operation, path) =>
-      this.#step(path.includes('/wal') ? 'WAL' : 'snapshot files', `${operation} ${path}`),
+    pace: async (operation, path) => {
+      if (!/write|sync/i.test(operation)) return;
+      await this.#step(path.includes('/wal') ? 'WAL' : 'snapshot files', `${operation} ${path}`);
+    },
   });
   readonly backend = new MemoryDisk();
   onStep: ((step: string) => Promise<void>) | undefined;
   readonly #slow: SlowPart;
+  #steps = 0;
 
   constructor(slow: SlowPart) {
     this.#slow = slow;
@@ -47,8 +50,16 @@ export class RecordedDisks implements MemberDisks {
     return { fs: this.fs.survivor(seededRandom(1), 'lose'), backend };
   }
 
+  async untilIdle(): Promise<void> {
+    for (let seen = -1; seen !== this.#steps; ) {
+      seen = this.#steps;
+      for (let turns = 2 * SLOW_TURNS; turns > 0; turns--) await nextTurn();
+    }
+  }
+
   async #step(part: SlowPart, step: string): Promise<void> {
     if (this.onStep === undefined) return;
+    this.#steps++;
     for (let turns = part === this.#slow ? SLOW_TURNS : 1; turns > 0; turns--) await nextTurn();
     await this.onStep?.(step);
   }
