@@ -138,6 +138,27 @@ describe('a member whose database does not match its WAL', () => {
     }
   });
 
+  it('is not taken for a restored one because of its wrong row, which a history avoids', async () => {
+    const { store, endpoint, client, member, backUp, setDamaged } = await site();
+    await backUp('right');
+    await client.put('later', '');
+    await setDamaged(true);
+    const [[key, row] = expect.fail('there is no row')] = member.backend.range('key', Buffer.of(0));
+    member.backend.put(
+      'key',
+      key,
+      Buffer.from(row.toString('latin1').replace('right', 'wrong'), 'latin1'),
+    );
+    const made = await run(`backup run --to=${store} --endpoints=${endpoint}`);
+    expect(made.stderr).not.toContain('history has changed');
+    const history = await succeed(`history k --from=${store}`);
+    expect(history).toContain('right');
+
+    member.backend.put('key', key, row);
+    expect(await backUp('repaired')).toMatchObject({ exitCode: 0, stderr: '' });
+    expect((await manifestsIn(store)).map(({ timeline }) => timeline)).toEqual([1, 1, 1]);
+  });
+
   it('fails a backup to standard output, but only warns in snapshot save', async () => {
     const { root, setDamaged, at } = await site();
     expect((await at(`snapshot save ${root}/db`)).stderr).not.toContain('Warning');

@@ -9,6 +9,7 @@ import {
 } from '../../../base/history-match.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { oneByOne } from '../chunks.js';
+import { isDoubtful } from '../doubt.js';
 import { decrypted, encrypted } from '../encryption/encryption.js';
 import type { EncryptionKeys } from '../encryption/encryption-keys.js';
 import { type Inventory, withManifestFields } from '../inventory.js';
@@ -61,7 +62,10 @@ export async function placedManifest(
   earlier: readonly Chain[],
 ): Promise<Manifest> {
   const known = timelinesOf(earlier);
-  const stored = latestTimelineOf(known, backup.manifest.clusterId);
+  const timeline = latestTimelineOf(known, backup.manifest.clusterId);
+  // The rows of a damaged member differ from those of a sound one without any restore.
+  const chains = timeline?.chains.filter((chain) => isDoubtful(chain) === isDoubtful(backup)) ?? [];
+  const stored = timeline && chains.length > 0 ? { ...timeline, chains } : undefined;
   const newest = stored && furthestOf(stored.chains);
   const { evidence = [], continues } = stored ? await gatherEvidence(backup, stored, known) : {};
   const match = judgeHistory(newest?.end.revision ?? 0, evidence);

@@ -29,7 +29,10 @@ export interface Extent {
   readonly source: KeySource;
   readonly first: number;
   readonly last: number;
-  /** Set after a failed read. The extent is then read only for revisions that no other has. */
+  /**
+   * Set after a failed read, and for a doubtful backup. The extent is then read only for revisions
+   * that no other has.
+   */
   readonly isLastResort?: true;
   /** Tells the source that its files after a revision cannot be read. */
   readonly cutAt?: (revision: number) => void;

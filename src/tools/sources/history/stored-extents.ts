@@ -1,5 +1,6 @@
 import { judgeHistory } from '../../../base/history-match.js';
 import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../../base/time-span.js';
+import { isDoubtful } from '../../backup/doubt.js';
 import { type Chain, completeMillis, firstRevisionOf } from '../../backup/segments/chain.js';
 import { indexedFile } from '../../backup/segments/segment-index.js';
 import type { StoredFile } from '../../backup/store.js';
@@ -45,12 +46,14 @@ export function storedExtents(
   const extents = sources.flatMap((source): Extent[] => {
     const { revision, compactRevision } = source.chain.manifest;
     const [first, last] = [Math.max(0, compactRevision), source.chain.end.revision];
-    const full = { kind: 'full backup', source, first, last: revision } as const;
+    const rank = isDoubtful(source.chain) ? ({ isLastResort: true } as const) : {};
+    const full = { kind: 'full backup', source, first, last: revision, ...rank } as const;
     const changes: Extent = {
       kind: 'stored changes',
       source,
       first: revision,
       last,
+      ...rank,
       cutAt: source.cutAt,
       counts: (span) => countsOf(source, span),
       storedBytes: (span) => storedBytes(source.chain.segments, span),
