@@ -23,6 +23,8 @@ export interface BboltWalkOptions {
   readonly visit?: PageVisitor | undefined;
   /** Iterate from the highest key to the lowest. Default false. */
   readonly reverse?: boolean | undefined;
+  /** Begin with the page that would have this key. Not for `reverse`. */
+  readonly from?: Buffer | undefined;
   /**
    * Whether the memory of rows may be reused once the caller requests the next rows. This saves
    * memory. Default false.

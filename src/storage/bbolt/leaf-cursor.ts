@@ -21,6 +21,8 @@ export interface LeafCursorOptions {
   readonly visit?: PageVisitor | undefined;
   /** Iterate from the highest key to the lowest. Default false. */
   readonly reverse?: boolean | undefined;
+  /** Begin with the leaf that would have this key. Not for `reverse`. */
+  readonly from?: Buffer | undefined;
   /**
    * Read with blocking calls, and only the pages that the tree names next. A leaf is then valid only
    * until the next one is requested. Default false.
@@ -52,6 +54,7 @@ export class LeafCursor {
   readonly #pages: PageReader;
   readonly #visit: PageVisitor | undefined;
   readonly #isReverse: boolean;
+  readonly #from: Buffer | undefined;
   readonly #blocks: boolean;
   #reads = 0;
   readonly #branches: OpenBranch[] = [];
@@ -59,11 +62,13 @@ export class LeafCursor {
   #page: number | undefined;
   #bounds = ANY_KEY;
 
-  constructor(pages: PageReader, root: number, { visit, reverse, blocks }: LeafCursorOptions) {
+  constructor(pages: PageReader, root: number, options: LeafCursorOptions) {
+    const { visit, reverse, from, blocks } = options;
     this.#pages = pages;
     this.#page = root;
     this.#visit = visit;
     this.#isReverse = reverse === true;
+    this.#from = from;
     this.#blocks = blocks === true;
   }
 
@@ -140,7 +145,9 @@ export class LeafCursor {
     // Copy the page, because its memory may be reused while the children are still needed.
     const children = decodeBranch(Buffer.from(page.bytes), page.site);
     requireWithin(children[0]?.key, children.at(-1)?.key, this.#bounds, page);
-    this.#branches.push({ children, below: this.#bounds.below, done: 0 });
+    const from = this.#from;
+    const first = from ? children.findLastIndex(({ key }) => key.compare(from) <= 0) : 0;
+    this.#branches.push({ children, below: this.#bounds.below, done: Math.max(0, first) });
     this.#advance();
   }
 

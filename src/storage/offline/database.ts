@@ -54,6 +54,8 @@ interface DatabaseWalkOptions {
   readonly visit?: PageVisit | undefined;
   /** Whether to iterate from the highest key to the lowest. Default: false. */
   readonly reverse?: boolean | undefined;
+  /** The rows before this key are not needed, and may be left out. Not for `reverse`. */
+  readonly from?: Buffer | undefined;
   /**
    * Whether the caller is done with a batch of rows when it requests the next batch. The memory of
    * the rows is then reused, which makes scans of large databases much faster. Default: false.
