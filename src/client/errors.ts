@@ -6,6 +6,7 @@ import {
   etcdErrorByMessage,
   GrpcCode,
   grpcErrorText,
+  isEtcdError,
   RpcError,
 } from '../protocol/proto/errors.js';
 import { type ConnectionDiagnosis, diagnosisText } from './diagnosis.js';
@@ -207,4 +208,18 @@ export function diagnosedMessage(error: unknown): string {
 /** Returns the connection diagnoses of an error; the list may be empty. */
 export function diagnosesOf(error: unknown): readonly ConnectionDiagnosis[] {
   return error instanceof CallError ? error.diagnoses : [];
+}
+
+/** Whether the user may not make a call, or the server lacks it. */
+export function isRefusedCall(error: unknown): boolean {
+  if (error instanceof RpcError && error.code === GrpcCode.Unimplemented) return true;
+  return isEtcdError(errorFromReason(errorText(error)), 'PermissionDenied');
+}
+
+/** Returns undefined in place of an error for which {@link isRefusedCall} holds. */
+export function unlessRefused<T>(call: Promise<T>): Promise<T | undefined> {
+  return call.catch((error: unknown) => {
+    if (isRefusedCall(error)) return undefined;
+    throw error;
+  });
 }

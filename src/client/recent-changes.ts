@@ -11,11 +11,8 @@ import {
 import { Event_EventType } from '../protocol/proto/gen/mvccpb/kv.js';
 import { SERVICES } from '../protocol/proto/services.js';
 import type { CallOptions, RpcCaller } from './caller.js';
+import { isRecent, scannedRevisions } from './feed/watch-cost.js';
 
-/** For each batch of this many revisions that etcd sends, it reads all later revisions. */
-const BATCH_REVISIONS = 1000;
-/** Writes wait while etcd does so. A watch therefore begins at most this far behind. */
-const MAX_REVISIONS_BEHIND = 5000;
 /** Assumed size of a key with its value. */
 const ROW_BYTES = 2000;
 /** A watch costs as much as this many rows, in addition to those that it reads. */
@@ -77,10 +74,14 @@ function isWatchCheaper(
   { after, revision }: RangePeriod,
   { header, kvs, count }: RangeResponse,
 ): boolean {
-  const behind = Math.max(revision, header?.revision ?? 0) - after;
-  const rows = WATCH_ROWS + behind * Math.ceil((revision - after) / BATCH_REVISIONS);
+  const span = {
+    from: after + 1,
+    to: revision,
+    current: Math.max(revision, header?.revision ?? 0),
+  };
+  const rows = WATCH_ROWS + scannedRevisions(span, 1);
   const scannedBytes = count * Math.max(ROW_BYTES, kvs[0]?.value.length ?? 0);
-  return behind <= MAX_REVISIONS_BEHIND && rows * ROW_BYTES < scannedBytes;
+  return isRecent(span) && rows * ROW_BYTES < scannedBytes;
 }
 
 /** Passes responses to `take` until that returns false or the watch ends. It is never resumed. */

@@ -304,6 +304,11 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
     this.#queue.push({ ...toUpdate(response, events), isFragment: true });
   }
 
+  /** Takes note of events that the owner has got elsewhere, for the watch that follows this one. */
+  noteSeen(header: ResponseHeader, events: readonly Event[]): void {
+    this.#seen.add(header, events);
+  }
+
   /** Handles the server's refusal to create the watch. */
   reject(response: WatchResponse): void {
     const error = new Error(response.cancelReason);

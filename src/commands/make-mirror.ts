@@ -114,6 +114,7 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
       ...prefixesOf(flags),
       maxTxnOps: Number(flags['max-txn-ops']),
       clock: nodeClock,
+      notify: (line) => this.terminal.error(`${line}\n`),
     });
     const counts = nodeClock.setPeriodic(COUNT_MILLIS, () =>
       this.terminal.out(`${mirror.copied}\n`),

@@ -156,6 +156,7 @@ export const TOOL_FOLDERS: readonly string[] = [
   'pods',
   'wal',
   'files',
+  'past',
   'replay',
   'backup',
   'sources',

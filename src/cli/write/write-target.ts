@@ -91,6 +91,7 @@ export async function writeTarget(
       callOptions,
       scope,
       name: place || session.endpoints.join(),
+      onNotice: (line) => terminal.error(`${line}\n`),
     }),
     callOptions,
     connection,

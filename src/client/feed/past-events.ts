@@ -39,7 +39,7 @@ const SEARCH_AFTER_MILLIS: Readonly<Record<EndSignal, number>> = {
 };
 
 export interface PastEventsOptions {
-  readonly client: Client;
+  readonly client: Pick<Client, 'caller'>;
   readonly clock: Pick<Clock, 'setTimer'>;
   /** Returns the options of a call that starts now. */
   readonly callOptions: () => CallOptions;
@@ -215,7 +215,7 @@ function requireActivity(feed: RevisionFeed, { client, silenceMillis }: PastEven
   const message = `the server has sent nothing new for ${Math.round(silenceMillis / 1000)} s`;
   throw new CallError(GrpcCode.DeadlineExceeded, message, {
     contextEnded: true,
-    diagnoses: client.diagnoses(),
+    diagnoses: client.caller.transport.diagnoses(),
   });
 }
 

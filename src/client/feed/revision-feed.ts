@@ -11,6 +11,7 @@ import { WatchClient } from '../watch-client.js';
 import type { OwnedWatchOptions, Watcher, WatchUpdate } from '../watcher.js';
 import { cutResponse } from './cut-response.js';
 import { type EndSignal, endSignalOf, keepsCompactedDeletions } from './releases.js';
+import { BATCH_REVISIONS, isRecent, type PastSpan } from './watch-cost.js';
 
 /** The stream is paused while revisions of this many bytes wait to be taken. */
 const MAX_WAITING_BYTES = 8 * 1024 * 1024;
@@ -18,8 +19,6 @@ const MAX_WAITING_BYTES = 8 * 1024 * 1024;
 const EVENT_BYTES = 100;
 /** Responses with old events are large, so the watch itself queues few. */
 const MAX_QUEUED = 2;
-/** etcd sends the events of at most this many old revisions in one response. */
-const BATCH_REVISIONS = 1000;
 /** Time limit of the question for a member's release. */
 const STATUS_MILLIS = 5000;
 /** The releases that reserve Status for root have all fixes that matter here. */
@@ -48,6 +47,17 @@ export interface Revision {
   isComplete: boolean;
 }
 
+/**
+ * Yields old events of a range in batches of whole revisions, by a route that costs etcd less than a
+ * watch. Returns whether it has yielded all of them.
+ * @param earlier the last events that the feed has got, whose history these must continue
+ */
+export type Backlog = (
+  request: PastSpan & { readonly range: FeedRange },
+  earlier: readonly Event[],
+  signal: AbortSignal,
+) => AsyncGenerator<Event[], boolean>;
+
 export interface FeedOptions {
   /**
    * With a range, the feed resumes after an interruption if the cluster has the same history.
@@ -72,6 +82,8 @@ export interface FeedOptions {
   readonly inParts?: boolean | undefined;
   /** The feed fails if it is interrupted this often before the next event. Default: never. */
   readonly maxInterruptions?: number | undefined;
+  /** Takes the place of the watch while that is far behind. It has no previous values. */
+  readonly backlog?: Backlog | undefined;
   readonly callOptions?: (() => CallOptions) | undefined;
   /** Ends the feed. */
   readonly signal?: AbortSignal | undefined;
@@ -114,6 +126,10 @@ export class RevisionFeed {
   /** Number of revisions in the earlier fragments of a response. Too high a number proves less. */
   #fragmentRevisions = 0;
   #interruptions = 0;
+  /** Set while the backlog is read. */
+  #backlogRead: AbortController | undefined;
+  /** If the backlog has left the work to the watch: how many revisions that was behind. */
+  #toleratedLag = 0;
   #hasNews = false;
   #quietMillis = 0;
   #isEnded = false;
@@ -155,6 +171,11 @@ export class RevisionFeed {
     return this.#quietMillis;
   }
 
+  /** Whether the backlog is being read. It may be silent for long, and has its own time limits. */
+  get isReadingBacklog(): boolean {
+    return this.#backlogRead !== undefined;
+  }
+
   /**
    * Returns the revisions that have arrived: at least one, and more up to about `bytes`. Returns
    * none if the wait has run out, and undefined after the end.
@@ -180,7 +201,8 @@ export class RevisionFeed {
       count++;
       taken += revision.bytes;
     }
-    this.#quietMillis = count > 0 || this.#hasNews ? 0 : this.#quietMillis + (wait?.millis ?? 0);
+    const isActive = count > 0 || this.#hasNews || this.isReadingBacklog;
+    this.#quietMillis = isActive ? 0 : this.#quietMillis + (wait?.millis ?? 0);
     this.#hasNews = false;
     if (count === 0 && this.#failure !== undefined) throw this.#failure;
     if (count === 0 && this.#isEnded) return undefined;
@@ -212,6 +234,7 @@ export class RevisionFeed {
   end(): void {
     this.#isEnded = true;
     this.#watcher.cancel();
+    this.#backlogRead?.abort();
     this.#onArrival();
     this.#onTaken();
   }
@@ -254,12 +277,11 @@ export class RevisionFeed {
         for await (const update of watcher) {
           if (this.#isEnded) return;
           if (update.error !== undefined) await this.#recoverFrom(update.error);
-          else await this.#add(update);
-          while (this.#waitingBytes >= MAX_WAITING_BYTES && !this.#isEnded) {
-            await new Promise<void>((resolve) => {
-              this.#onTaken = resolve;
-            });
+          else if (await this.#add(update)) {
+            await this.#catchUp(update);
+            break;
           }
+          await this.#waitForRoom();
         }
       }
     } catch (error) {
@@ -267,6 +289,49 @@ export class RevisionFeed {
     } finally {
       this.end();
     }
+  }
+
+  async #waitForRoom(): Promise<void> {
+    while (this.#waitingBytes >= MAX_WAITING_BYTES && !this.#isEnded) {
+      await new Promise<void>((resolve) => {
+        this.#onTaken = resolve;
+      });
+    }
+  }
+
+  /**
+   * Ends the watch, reads the backlog up to the revision of an update, and watches again. That update
+   * has shown that the cluster continues what came before. The new watch checks, as after a
+   * reconnect, that the cluster continues the backlog.
+   */
+  async #catchUp({ header, events }: WatchUpdate): Promise<void> {
+    const { range, backlog, signal } = this.#options;
+    if (backlog === undefined || header === undefined) return;
+    this.#watcher.cancel();
+    const span = { from: this.#received + 1, to: header.revision, current: header.revision };
+    const end = (): void => this.end();
+    this.#backlogRead = new AbortController();
+    const request = { ...span, range: range === 'every-revision' ? EVERY_KEY : range };
+    const batches = backlog(request, events, this.#backlogRead.signal);
+    signal?.addEventListener('abort', end);
+    try {
+      let next = await batches.next();
+      for (; !next.done && !this.#isEnded && !signal?.aborted; next = await batches.next()) {
+        this.#watcher.noteSeen(header, next.value);
+        this.#addEvents(next.value);
+        this.#passOn(true);
+        await this.#waitForRoom();
+      }
+      const isComplete = next.done && next.value;
+      this.#toleratedLag = isComplete ? 0 : span.to - this.#received;
+      // For an exact copy, only events move the feed on, so that it notices any that are missing.
+      if (isComplete && range !== 'every-revision') this.#received = span.to;
+    } finally {
+      this.#backlogRead = undefined;
+      signal?.removeEventListener('abort', end);
+      await batches.return(false);
+    }
+    if (!this.#isEnded) this.#watcher = this.#watch(this.#watcher);
   }
 
   /**
@@ -289,13 +354,28 @@ export class RevisionFeed {
     if (!this.#isEnded) this.#watcher = this.#watch(this.#watcher);
   }
 
-  async #add(update: WatchUpdate): Promise<void> {
+  /** Returns whether the rest should come from the backlog. */
+  async #add(update: WatchUpdate): Promise<boolean> {
     const { events } = update;
     // The fragments of a range have whole revisions.
     const isFragment = update.isFragment === true && this.#options.range === 'every-revision';
     const [expected, found] = [this.#options.clusterId, update.header?.clusterId];
     if (expected && found && found !== expected) throw RollbackError.otherCluster(expected, found);
-    const proven = this.#options.progress === undefined ? 0 : await this.#provenBy(update);
+    const isFull = this.#endsFullBatch(update);
+    const proven = this.#options.progress === undefined ? 0 : await this.#provenBy(update, isFull);
+    this.#addEvents(events);
+    if (!isFragment || this.#options.inParts) this.#passOn(!isFragment);
+    if (proven > this.#received) {
+      this.#open = { revision: proven, events: [], bytes: EVENT_BYTES, isComplete: true };
+      this.#passOn(true);
+    } else if (events.length === 0) {
+      // A member that is cut off from the others reports the same progress for ever.
+      this.#hasNews = false;
+    }
+    return isFull && this.#isFarBehind(update.header?.revision ?? 0);
+  }
+
+  #addEvents(events: readonly Event[]): void {
     for (const event of events) {
       const { kv, prevKv } = event;
       if (kv === undefined || kv.modRevision <= this.#received) continue;
@@ -306,14 +386,22 @@ export class RevisionFeed {
         EVENT_BYTES + kv.key.length + kv.value.length + (prevKv?.value.length ?? 0);
       this.#interruptions = 0;
     }
-    if (!isFragment || this.#options.inParts) this.#passOn(!isFragment);
-    if (proven > this.#received) {
-      this.#open = { revision: proven, events: [], bytes: EVENT_BYTES, isComplete: true };
-      this.#passOn(true);
-    } else if (events.length === 0) {
-      // A member that is cut off from the others reports the same progress for ever.
-      this.#hasNews = false;
-    }
+  }
+
+  /** Whether an update ends a response with as many revisions as etcd sends at a time. */
+  #endsFullBatch({ events, isFragment }: WatchUpdate): boolean {
+    const revisions =
+      this.#fragmentRevisions + new Set(events.map(({ kv }) => kv?.modRevision)).size;
+    this.#fragmentRevisions = isFragment ? revisions : 0;
+    return !isFragment && revisions >= BATCH_REVISIONS;
+  }
+
+  /** A backlog that has left the work to the watch is asked again when the lag has doubled. */
+  #isFarBehind(current: number): boolean {
+    // The last updates of a watch that has ended are followed by the reason, which must not be lost.
+    if (this.#options.backlog === undefined || this.#watcher.isOver) return false;
+    const from = this.#received + 1;
+    return !isRecent({ from, current }) && current - from > 2 * this.#toleratedLag;
   }
 
   #begin(revision: number): Revision {
@@ -337,10 +425,7 @@ export class RevisionFeed {
   }
 
   /** Returns the revision up to which an update proves that the range has no further events. */
-  async #provenBy({ events, header, isFragment }: WatchUpdate): Promise<number> {
-    const revisions =
-      this.#fragmentRevisions + new Set(events.map(({ kv }) => kv?.modRevision)).size;
-    this.#fragmentRevisions = isFragment ? revisions : 0;
+  async #provenBy({ events, header, isFragment }: WatchUpdate, isFull: boolean): Promise<number> {
     if (header === undefined || isFragment) return 0;
     if (this.#options.progress === 'periodic') return events.length === 0 ? header.revision : 0;
     // A queued update may come from the member before the last interruption.
@@ -348,7 +433,7 @@ export class RevisionFeed {
     const signal = endSignalOf(await this.#version());
     if (events.length === 0) return signal === 'progress' ? header.revision : 0;
     if (signal !== 'short-batch') return 0;
-    return revisions < BATCH_REVISIONS ? header.revision : 0;
+    return isFull ? 0 : header.revision;
   }
 
   /** Returns the release of the member that serves the watch, or nothing if it is not known. */

@@ -7,6 +7,7 @@ import { Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { encodeKeyValue, encodeTombstone } from '../../protocol/proto/hot/key-value.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import { encodeRevisionKey } from '../../storage/mvcc/revision-key.js';
+import { backlogOf } from '../../tools/past/backlog.js';
 import { copyIsFull, refusal } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 import { copyAll } from './full-copy.js';
@@ -85,12 +86,15 @@ async function copyChanges(
   signal: AbortSignal,
   onCopying: () => void,
 ): Promise<void> {
-  const { member, source, log } = parts;
+  const { member, source, log, logger } = parts;
   const { following } = member;
   const { copy } = following.state;
   let after = following.state.revision;
   const clusterId = following.state.sourceClusterId;
-  const feed = await SourceChanges.open(source, { after, clusterId, signal });
+  const backlog = backlogOf(source.caller, (notice) =>
+    logger.warn('the copy is far behind the source', { notice }),
+  );
+  const feed = await SourceChanges.open(source, { after, clusterId, backlog, signal });
   const isOver = (): boolean => following.state.isOutdated || following.state.copy !== copy;
   const stopListening = following.onChange(() => {
     if (isOver()) feed.end();

@@ -8,7 +8,7 @@ import type { Source } from './source.js';
 const STALL_MILLIS = 5000;
 const LOOK_MILLIS = 500;
 
-type Options = Pick<FeedOptions, 'after' | 'clusterId' | 'wantsPreviousValues'> & {
+type Options = Pick<FeedOptions, 'after' | 'clusterId' | 'wantsPreviousValues' | 'backlog'> & {
   readonly signal: AbortSignal;
 };
 

@@ -28,6 +28,12 @@ export interface CountingSource extends KeySource {
   countedPage(request: PageRequest): Promise<KeyPage & { readonly count: number }>;
 }
 
+/** A running cluster, whose writes a long read of its past may hold up. */
+export interface RunningSource extends KeySource {
+  /** Whether a plain watch of some changes would hold up writes (`past/past-reader.ts`). */
+  isCostly(range: SourceRange, span: RevisionSpan): Promise<boolean>;
+}
+
 /**
  * A database file. Its rows are sorted by revision, so even the first page of keys needs a read of
  * the whole file.
@@ -108,6 +114,10 @@ export interface JoinedSource extends ExtensibleSource {
 
 export function isCounting(source: object): source is CountingSource {
   return 'countedPage' in source;
+}
+
+export function isRunning(source: object): source is RunningSource {
+  return 'isCostly' in source;
 }
 
 export function isUnsorted(source: object): source is UnsortedSource {

@@ -1,19 +1,18 @@
+import type { OperationOptions } from '../../base/operation.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { TimeEvidence } from '../../base/time-span.js';
 import { hashOf } from '../../base/value-hash.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
-import { errorFromReason, errorText } from '../../client/errors.js';
-import {
-  compactedRevision,
-  PastEvents,
-  type PastEventsOptions,
-} from '../../client/feed/past-events.js';
-import { etcdError, GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
+import { unlessRefused } from '../../client/errors.js';
+import { compactedRevision } from '../../client/feed/past-events.js';
+import { etcdError, isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
-import type { CountingSource } from './abilities.js';
+import type { PastAccess } from '../past/past-access.js';
+import { PastReader } from '../past/past-reader.js';
+import type { CountingSource, RunningSource } from './abilities.js';
 import type { Shortfall } from './completeness.js';
 import { summaryOf } from './entry-summary.js';
 import {
@@ -25,6 +24,7 @@ import {
   keyPages,
   type PageRequest,
   pageOfResponse,
+  type RevisionSpan,
   rangeRequestOf,
   type SourceChange,
   type SourceIdentity,
@@ -42,7 +42,7 @@ const SILENT_CALLS = 3;
 /** How long such a watch may send nothing if ordinary calls have no timeout. */
 const DEFAULT_SILENCE_MILLIS = 15_000;
 
-export interface ClusterSourceOptions {
+export interface ClusterSourceOptions extends OperationOptions, Pick<PastAccess, 'onNotice'> {
   readonly client: Client;
   /** The endpoints as the user typed them. */
   readonly name: string;
@@ -59,37 +59,47 @@ export interface ClusterSourceOptions {
 }
 
 /**
- * The keys of a running cluster. States are read with range requests, and changes with a watch that
- * starts in the past.
+ * The keys of a running cluster. States are read with range requests, and changes by the route that
+ * costs the cluster least. That may be a temporary snapshot, which is kept until the source is closed.
  */
-export class ClusterSource implements CountingSource {
+export class ClusterSource implements CountingSource, RunningSource {
   readonly kind = 'cluster';
   readonly name: string;
   readonly #client: Client;
   readonly #callOptions: () => CallOptions;
   readonly #scope: SourceRange;
   readonly #serializable: boolean;
-  readonly #clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
+  readonly #access: PastAccess;
+  readonly #past: PastReader;
   #lastCompacted = 0;
 
   constructor(options: ClusterSourceOptions) {
-    const { client, name, callOptions, scope, clock, serializable } = options;
+    const { client, name, callOptions, scope, serializable } = options;
     this.name = name;
     this.#client = client;
     this.#callOptions = callOptions ?? (() => ({}));
     this.#scope = scope ?? ALL_KEYS;
     this.#serializable = serializable ?? false;
-    this.#clock = clock ?? nodeClock;
+    this.#access = pastAccessOf(options);
+    this.#past = new PastReader(this.#access);
   }
 
   async revisions(): Promise<SourceRevisions> {
     const probe = { key: this.#scope.key, limit: 1, keysOnly: true };
     const { header } = await this.#client.kv.range(probe, this.#callOptions());
     const current = header?.revision ?? 0;
-    return { current, compacted: await this.#compacted(current) };
+    const revisions = { current, compacted: await this.#compacted(current) };
+    await this.#past.review(revisions);
+    return revisions;
   }
 
   async page(request: PageRequest): Promise<KeyPage> {
+    const { range, revision, keysOnly } = request;
+    if (revision && range.rangeEnd.length === 0 && !keysOnly) {
+      const fromCluster = async () => (await this.countedPage(request)).keyValues[0];
+      const found = await this.#past.keyAt(range.key, revision, fromCluster);
+      return { revision, keyValues: found ? [found] : [], rest: undefined };
+    }
     const { count: _, ...page } = await this.countedPage(request);
     return page;
   }
@@ -143,14 +153,13 @@ export class ClusterSource implements CountingSource {
     const startRevision = Math.max(from, compacted + 1);
     const revision = Math.min(to ?? current, current);
     if (startRevision > revision) return;
-    for await (const events of new PastEvents(
-      this.#watchOptions(),
-      range,
-      startRevision,
-      revision,
-    )) {
-      yield changesOf(events);
-    }
+    const request = { range, from: startRevision, to: revision, current };
+    for await (const events of this.#past.events(request)) yield changesOf(events);
+  }
+
+  async isCostly(range: SourceRange, span: RevisionSpan): Promise<boolean> {
+    const { current } = await this.revisions();
+    return this.#past.isCostly({ range, ...span, current });
   }
 
   async leaseSeconds(ID: bigint): Promise<number | undefined> {
@@ -164,18 +173,6 @@ export class ClusterSource implements CountingSource {
     yield* clusterTimes(this, access, revisions, request);
   }
 
-  #watchOptions(): PastEventsOptions {
-    const { timeoutMillis, deadlineMillis = 0 } = this.#callOptions();
-    const callMillis = timeoutMillis ?? deadlineMillis - this.#clock.monotonicMillis();
-    const silenceMillis = callMillis > 0 ? SILENT_CALLS * callMillis : DEFAULT_SILENCE_MILLIS;
-    return {
-      client: this.#client,
-      clock: this.#clock,
-      callOptions: () => ({ timeoutMillis: silenceMillis, ...this.#callOptions() }),
-      silenceMillis,
-    };
-  }
-
   /**
    * Returns the revision of the last compaction. etcd tells it only when it cancels a watch that
    * starts before that revision, and that answer is slow to come. So the revision that was found
@@ -187,7 +184,7 @@ export class ClusterSource implements CountingSource {
     const last = this.#lastCompacted;
     const isPossible = last > 1 && last <= current;
     if (!isPossible || (await this.#isCompacted(last)) || !(await this.#isCompacted(last - 1)))
-      this.#lastCompacted = await compactedRevision(this.#watchOptions(), this.#scope.key);
+      this.#lastCompacted = await compactedRevision(this.#access, this.#scope.key);
     return this.#lastCompacted;
   }
 
@@ -216,16 +213,28 @@ export class ClusterSource implements CountingSource {
 
   async checked(): Promise<void> {}
 
-  /** Does nothing: the client belongs to the caller. */
-  async close(): Promise<void> {}
+  /** The client belongs to the caller. */
+  close(): Promise<void> {
+    return this.#past.close();
+  }
 }
 
-/** Returns undefined if the user may not make the call, or the server lacks it. */
-function unlessRefused<T>(call: Promise<T>): Promise<T | undefined> {
-  return call.catch((error: unknown) => {
-    const isUnknown = error instanceof RpcError && error.code === GrpcCode.Unimplemented;
-    if (isUnknown || isEtcdError(errorFromReason(errorText(error)), 'PermissionDenied'))
-      return undefined;
-    throw error;
-  });
+function pastAccessOf(options: ClusterSourceOptions): PastAccess {
+  const { client, clock = nodeClock, callOptions, signal, onProgress, onNotice } = options;
+  const silenceMillis = (): number => {
+    const { timeoutMillis, deadlineMillis = 0 } = callOptions?.() ?? {};
+    const callMillis = timeoutMillis ?? deadlineMillis - clock.monotonicMillis();
+    return callMillis > 0 ? SILENT_CALLS * callMillis : DEFAULT_SILENCE_MILLIS;
+  };
+  return {
+    client,
+    clock,
+    signal,
+    onProgress,
+    onNotice,
+    callOptions: () => ({ timeoutMillis: silenceMillis(), ...callOptions?.() }),
+    get silenceMillis() {
+      return silenceMillis();
+    },
+  };
 }

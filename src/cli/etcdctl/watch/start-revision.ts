@@ -24,14 +24,18 @@ export async function firstRevisionAfter(
 ): Promise<number> {
   const scope = { key: Buffer.from(key), rangeEnd: Buffer.from(rangeEnd) };
   const name = session.endpoints.join();
+  const onNotice = noticesOn(terminal);
   const source = new ClusterSource({
     client,
     name,
     scope,
     callOptions: () => session.deadline(),
+    onNotice,
   });
   const decoding = await decodeOptions(flags);
-  const times = await TimeReport.of(source, { onNotice: noticesOn(terminal), decoding }, since);
+  const times = await TimeReport.of(source, { onNotice, decoding }, since).finally(() =>
+    source.close(),
+  );
   // If the time cannot be narrowed down to one revision, begin with the earliest that it may be.
   // Showing one change too many is better than missing one.
   const { low } = times.around(since, '--since');

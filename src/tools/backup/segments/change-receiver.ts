@@ -73,7 +73,7 @@ export class ChangeReceiver {
     onWatching();
     const results = await Promise.allSettled([
       this.#receive(watch, head, ended.signal).finally(end),
-      this.#keepAsking(ended.signal).finally(end),
+      this.#keepAsking(watch, ended.signal).finally(end),
     ]);
     signal.removeEventListener('abort', end);
     this.#answer = undefined;
@@ -126,14 +126,14 @@ export class ChangeReceiver {
     }
   }
 
-  async #keepAsking(signal: AbortSignal): Promise<void> {
+  async #keepAsking(watch: HistoryWatch, signal: AbortSignal): Promise<void> {
     const { clock, queue } = this.#options;
     for (;;) {
       await pause(ASK_MILLIS, { clock, signal });
       const revision = await this.#askRevision(signal);
       if (revision === undefined) return;
       const received = queue.open.end.revision;
-      if (revision <= received || queue.isFull) this.#owingAnswers = 0;
+      if (revision <= received || queue.isFull || watch.isReadingBacklog) this.#owingAnswers = 0;
       else if (++this.#owingAnswers >= MAX_OWING_ANSWERS) {
         const problem = `the cluster does not send its changes after revision ${received}`;
         throw new RpcError(GrpcCode.Unavailable, problem);

@@ -11,11 +11,12 @@ import { type Event, Event_EventType } from '../../../protocol/proto/gen/mvccpb/
 import { encodeKeyValue, encodeTombstone } from '../../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { encodeRevisionKey } from '../../../storage/mvcc/revision-key.js';
+import { backlogOf } from '../../past/backlog.js';
 import type { FollowerOptions } from './follower-options.js';
 import type { Position } from './segment.js';
 import { hashRow } from './segment-content.js';
 
-type Cluster = Pick<FollowerOptions, 'client' | 'callOptions'>;
+type Cluster = Pick<FollowerOptions, 'client' | 'callOptions' | 'onEvent'>;
 
 const COMPACTED = 'the cluster has compacted changes that are not stored yet';
 
@@ -68,9 +69,16 @@ export class HistoryWatch {
 
   constructor(cluster: Cluster, start: Position) {
     this.#cluster = cluster;
-    const options = { after: start.revision, repeatsStart: true, inParts: true };
-    this.#feed = new RevisionFeed(cluster.client.caller, { ...options, range: 'every-revision' });
+    const { caller } = cluster.client;
+    const backlog = backlogOf(caller, (problem) => cluster.onEvent({ kind: 'problem', problem }));
+    const options = { after: start.revision, repeatsStart: true, inParts: true, backlog };
+    this.#feed = new RevisionFeed(caller, { ...options, range: 'every-revision' });
     this.changes = this.#changes(start);
+  }
+
+  /** See {@link RevisionFeed.isReadingBacklog}. */
+  get isReadingBacklog(): boolean {
+    return this.#feed.isReadingBacklog;
   }
 
   /** Ends `changes`. */

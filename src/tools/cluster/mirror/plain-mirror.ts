@@ -7,6 +7,7 @@ import { newestOf, type RangeRead } from '../../../client/seen-history.js';
 import { operation } from '../../../client/transactions.js';
 import { GrpcCode, RpcError } from '../../../protocol/proto/errors.js';
 import type { Event, KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { backlogOf } from '../../past/backlog.js';
 import {
   changesOf,
   keyPages,
@@ -39,6 +40,8 @@ export interface MirrorOptions {
   /** Maximum number of operations in a transaction; 0 for no limit. */
   readonly maxTxnOps: number;
   readonly clock: Pick<Clock, 'setTimer'>;
+  /** Is told how the mirror catches up if it is far behind. */
+  readonly notify?: (line: string) => void;
 }
 
 /**
@@ -91,8 +94,10 @@ export class Mirror {
    *   fails; otherwise the method runs forever
    */
   async copyChanges(startRevision: number): Promise<never> {
+    const { source, notify = () => {} } = this.#options;
+    const backlog = backlogOf(source.caller, notify);
     const options = { range: this.#keys.range, after: startRevision - 1, read: this.#read };
-    for await (const revisions of new RevisionFeed(this.#options.source.caller, options)) {
+    for await (const revisions of new RevisionFeed(source.caller, { ...options, backlog })) {
       for (const { events } of revisions) await this.#apply(events);
     }
     throw new Error('the watch of the source has ended');

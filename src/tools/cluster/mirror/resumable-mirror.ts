@@ -7,6 +7,7 @@ import { changeOf } from '../../../client/seen-history.js';
 import { isUnanswered } from '../../../client/unanswered.js';
 import { RpcError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { backlogOf } from '../../past/backlog.js';
 import { ClusterSource } from '../../sources/cluster-source.js';
 import { changesOf, type SourceChange } from '../../sources/source.js';
 import { Checkpoint } from './checkpoint.js';
@@ -221,13 +222,16 @@ export class ResumableMirror {
     const { revision } = await source.header(keys.range.key);
     const from = this.#checkpoint.position.revision + 1;
     const callOptions = () => ({ timeoutMillis: options.timeoutMillis, expected: 'any' as const });
-    const cluster = new ClusterSource({ client, name, callOptions, scope: keys.range });
+    const reading = { callOptions, signal: options.signal, onNotice: this.#notify };
+    const cluster = new ClusterSource({ client, name, scope: keys.range, ...reading });
     try {
       for await (const changes of cluster.changes({ range: keys.range, from, to: revision })) {
         await this.#writer.write(this.#stepsOf(changes, 0));
       }
     } catch (error) {
       throw error instanceof RpcError ? sourceFailure(error) : error;
+    } finally {
+      await cluster.close();
     }
     await this.#writer.write(this.#stepsOf([], revision));
     await this.#leases?.refreshDue();
@@ -253,6 +257,7 @@ export class ResumableMirror {
       // Otherwise the source would compact past the position, and a restart would need a
       // comparison.
       progress: 'periodic',
+      backlog: backlogOf(source.client.caller, this.#notify),
     });
     let ownedMillis = clock.monotonicMillis();
     try {

@@ -22,8 +22,8 @@ export interface DownloadedSnapshot {
 }
 
 export interface DownloadListener {
-  /** Called when the first chunk has arrived. */
-  readonly onBegin: () => void;
+  /** Called when the first chunk has arrived, with the size of the database. */
+  readonly onBegin: (total: number) => void;
   readonly onProgress: ((received: number, total: number) => void) | undefined;
 }
 
@@ -39,7 +39,7 @@ export async function downloadSnapshot(
   let size = 0;
   let version: string | undefined;
   for await (const response of responses) {
-    if (version === undefined) onBegin();
+    if (version === undefined) onBegin(response.blob.length + response.remainingBytes);
     version ??= response.version;
     size += response.blob.length;
     await destination.write(response.blob, response.remainingBytes);

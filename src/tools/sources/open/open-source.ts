@@ -395,10 +395,9 @@ class OpenedSource implements Source {
   async #ownKeys(options: KeysOptions): Promise<KeySource> {
     const { name = this.name, scope, checksHash = true } = options;
     if (this.#client !== undefined) {
-      const { callOptions, serializable } = this.#request;
-      return this.#keep(
-        new ClusterSource({ client: this.#client, name, callOptions, scope, serializable }),
-      );
+      const { callOptions, serializable, signal, onProgress, onNotice } = this.#request;
+      const reading = { callOptions, serializable, signal, onProgress, onNotice };
+      return this.#keep(new ClusterSource({ client: this.#client, name, scope, ...reading }));
     }
     const { openFiles } = await import('../open-files.js');
     const { walDirectory, state } = this.#request;
