@@ -42,7 +42,7 @@ export async function activity(
     query.routine === undefined
       ? source.index.readOrCount(prefix, span, signal, query.namespace)
       : source.index.read(prefix, span, signal, query.namespace),
-    source.awaitTimes(signal),
+    source.awaitTimes(signal, span),
   ]);
   const { changes, countsStatusesBefore } =
     query.routine === undefined

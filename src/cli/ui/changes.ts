@@ -74,7 +74,7 @@ export class Changes {
     const last = revisionOf(query.before?.split('.')[0]) ?? span.to;
     const [{ changes: all }] = await Promise.all([
       source.index.readEnd(prefix, span, last, signal, query.namespace),
-      source.awaitTimes(signal),
+      source.awaitTimes(signal, span),
     ]);
     let end = positionOf(all, query.before);
     const limit = Math.max(0, end - MAX_READ_CHANGES);
@@ -83,19 +83,20 @@ export class Changes {
     // It is not known how many changes are folded, so ever larger batches are described, going
     // backwards, until the page is full.
     for (let count = PAGE_CHANGES; end > limit && listed.length < PAGE_CHANGES; count *= 4) {
-      const described = await this.#describeAll(
-        prefix,
-        all,
-        Math.max(limit, end - count),
-        end,
-        signal,
-      );
-      for (const description of described.reverse()) {
+      const batch = all.slice(Math.max(limit, end - count), end);
+      // Heartbeats are folded by their keys, so the cluster need not be asked for their values.
+      const routineOf = ({ key }: IndexedChange): string | undefined =>
+        query.routine === undefined ? routineOfKey(keyBytes(key)) : undefined;
+      const others = batch.filter((change) => routineOf(change) === undefined);
+      const described = await this.#describeAll(prefix, others, signal);
+      for (const change of batch.reverse()) {
         if (listed.length === PAGE_CHANGES) break;
         end--;
-        const { routine } = description;
-        if (routine === undefined || query.routine !== undefined) listed.push(description);
-        else folded.set(routine, (folded.get(routine) ?? 0) + 1);
+        const description = routineOf(change) === undefined ? described.pop() : undefined;
+        const routine = description ? description.routine : routineOf(change);
+        if (routine !== undefined && query.routine === undefined)
+          folded.set(routine, (folded.get(routine) ?? 0) + 1);
+        else if (description !== undefined) listed.push(description);
       }
     }
     return {
@@ -123,22 +124,19 @@ export class Changes {
       others.length - MAX_COUNTED_CHANGES,
       firstIndex(others, ({ revision }) => revision >= oldest),
     );
-    const described = await this.#describeAll(prefix, others, start, others.length, signal);
+    const described = await this.#describeAll(prefix, others.slice(start), signal);
     return {
       changes: others.filter((_, at) => described[at - start]?.routine === undefined),
       countsStatusesBefore: start > 0 ? (others[start]?.revision ?? oldest) : undefined,
     };
   }
 
-  /** Describes `all.slice(start, end)`, where `all` has changes of a prefix, in order. */
+  /** Describes some changes of a prefix, which must be in order. */
   async #describeAll(
     prefix: KeyText,
-    all: readonly IndexedChange[],
-    start: number,
-    end: number,
+    wanted: readonly IndexedChange[],
     signal: AbortSignal,
   ): Promise<Description[]> {
-    const wanted = all.slice(start, end);
     const found = wanted.map((change) => this.#described.get(change));
     const [first, last] = [found.indexOf(undefined), found.lastIndexOf(undefined)];
     const unknown = wanted.slice(first, last + 1);
@@ -235,7 +233,7 @@ export class Changes {
       if (revision <= compacted) throw compactedError(compacted);
       throw new ToolError('invalid-argument', `revision ${revision} did not change this key`);
     }
-    await source.awaitTimes(signal);
+    await source.awaitTimes(signal, { from: revision, to: revision });
     const time = source.index.storedTime(revision);
     const description = await this.#describe({ isDelete: !after, keyValue, previous, gap, time });
     const hidesBookkeeping = query.routine === undefined;
@@ -288,7 +286,8 @@ export class Changes {
     for await (const batch of reader.changes(source.keys, { from })) {
       newest = [...newest, ...batch].slice(-PAGE_CHANGES);
     }
-    await source.awaitTimes(signal);
+    const [oldest, last] = [newest[0], newest.at(-1)].map((each) => each?.keyValue.modRevision);
+    await source.awaitTimes(signal, oldest && last ? { from: oldest, to: last } : undefined);
     const described = await Promise.all(newest.toReversed().map((each) => this.#describe(each)));
     const changes = described.map((description) => this.#withTime(description));
     const { count, compacted, gaps } = reader;

@@ -61,6 +61,16 @@ interface ShownSourceOptions {
   readonly decoding: DecodeOptions;
 }
 
+/** One reading of the times of revisions. */
+interface TimesReading {
+  readonly reading: Promise<void>;
+  /** The current and the shown revisions when it began. */
+  readonly revision: number;
+  readonly shown: Span | undefined;
+  /** When the next one may begin. Infinite until this one has ended. */
+  dueAt: number;
+}
+
 /**
  * The source that the page shows, with what all its requests share and cache: the range of
  * revisions, their times, who made them, and the recent changes. It also turns the parameters of a
@@ -93,7 +103,9 @@ export class ShownSource {
   /** How far the cluster's clock is ahead of this machine's, in ms. */
   #clockOffset = 0;
   #revisions: { readonly answer: Promise<SourceRevisions>; validUntil: number } | undefined;
-  #times: { readonly reading: Promise<void>; readonly revision: number; dueAt: number } | undefined;
+  #times: TimesReading | undefined;
+  /** The revisions that the page has shown. A long history may have only rough times for others. */
+  #shown: Span | undefined;
   #firstRevision: Promise<number> | undefined;
   #origins: Promise<ReadonlyMap<number, RequestOrigin>> | undefined;
 
@@ -123,7 +135,7 @@ export class ShownSource {
       // The cluster has been restored.
       this.timelineFlags = [];
       this.index.forget();
-      this.chronology = this.#times = this.#near = this.#firstRevision = undefined;
+      this.chronology = this.#times = this.#near = this.#shown = this.#firstRevision = undefined;
     }
     const gaps = JSON.stringify(revisions.gaps ?? []);
     if (gaps !== this.#gaps) this.index.forget();
@@ -179,10 +191,13 @@ export class ShownSource {
     const started = nodeClock.monotonicMillis();
     const last = this.#times;
     const isDone = last?.revision === this.#current && this.timesFailure === undefined;
-    if (last !== undefined && (isDone || started < last.dueAt)) return last.reading;
+    const shown = this.#shown;
+    const lacksShown = last?.shown !== shown && Number.isFinite(last?.dueAt);
+    if (last !== undefined && !lacksShown && (isDone || started < last.dueAt)) return last.reading;
     const read = async (): Promise<void> => {
       try {
-        this.chronology = await readChronology(this.keys, { decoding: this.decoding });
+        const revisions = shown ?? { from: this.#current, to: this.#current };
+        this.chronology = await readChronology(this.keys, { decoding: this.decoding, revisions });
         this.#clockOffset = this.chronology.clockOffsetMillis;
         this.timelineFlags = await timelineFlags(this.keys);
         this.timesFailure = undefined;
@@ -192,14 +207,31 @@ export class ShownSource {
       this.timesVersion++;
       times.dueAt = started + (nodeClock.monotonicMillis() - started) / TIMES_SHARE;
     };
-    const times = { reading: read(), revision: this.#current, dueAt: Number.POSITIVE_INFINITY };
+    const times = {
+      reading: read(),
+      revision: this.#current,
+      shown,
+      dueAt: Number.POSITIVE_INFINITY,
+    };
     this.#times = times;
     return times.reading;
   }
 
-  /** Starts to update {@link chronology}, and waits a short while for that. */
-  async awaitTimes(signal: AbortSignal): Promise<void> {
+  /**
+   * Starts to update {@link chronology}, and waits a short while for that.
+   * @param shown the revisions whose times are needed
+   */
+  async awaitTimes(signal: AbortSignal, shown?: Span): Promise<void> {
+    if (shown !== undefined && this.keys.kind === 'cluster') this.#widenShown(shown);
     await Promise.race([this.readTimes(), pause(TIMES_MILLIS, { clock: nodeClock, signal })]);
+  }
+
+  #widenShown({ from, to }: Span): void {
+    // A view of the newest revisions grows with the cluster.
+    const end = to < this.#current ? to : Number.POSITIVE_INFINITY;
+    const known = this.#shown ?? { from: Number.POSITIVE_INFINITY, to: 0 };
+    if (from < known.from || end > known.to)
+      this.#shown = { from: Math.min(from, known.from), to: Math.max(end, known.to) };
   }
 
   timeOf(revision: number, stored?: TimeBounds): Time {
@@ -286,10 +318,12 @@ export class ShownSource {
   /**
    * Returns times that are exact around a moment. {@link chronology} knows of most stored changes
    * only the period in the name of their file. For exact times, the files around `millis` are read.
+   * The same goes for the Leases in a long history of a running cluster.
    */
   async #chronologyNear(millis: number): Promise<Chronology | undefined> {
     const { low = 0, high } = this.chronology?.revisionsAt(millis) ?? {};
-    if (low === high || !isJoined(this.keys)) return this.chronology;
+    const mayKnowMore = isJoined(this.keys) || this.keys.kind === 'cluster';
+    if (low === high || !mayKnowMore) return this.chronology;
     if (this.#near === undefined || Math.abs(this.#near.millis - millis) > MOMENT_MILLIS) {
       await this.reach(low);
       this.#near = {

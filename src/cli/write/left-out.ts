@@ -2,8 +2,7 @@ import { counted } from '../../base/counted.js';
 import { shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
-import { isJoined } from '../../tools/sources/abilities.js';
-import { ClusterSource } from '../../tools/sources/cluster-source.js';
+import { isJoined, sourceAt } from '../../tools/sources/abilities.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import { readChronology } from '../../tools/sources/time/read-chronology.js';
 import { titleOf } from '../../tools/write/actions/action.js';
@@ -91,19 +90,22 @@ export async function offerLeftOut(
  * on the result, so a history that cannot be read causes only a warning.
  */
 async function search(write: SelectedChanges, target: WriteTarget): Promise<LeftOut | undefined> {
-  const { client, callOptions, cluster, decoding, terminal } = target;
+  const { cluster, decoding, terminal } = target;
   const { source, revision } = write;
   try {
     const coverage = await write.coverage();
     // Grouping changes into actions needs their times. Changes from backups come with their times,
     // so a chronology is read only for revisions that the running cluster still has.
-    const live = new ClusterSource({ client, callOptions, name: cluster.name });
+    const live = await sourceAt(cluster, undefined);
     const { compacted } = await live.revisions();
     const isLive = source === cluster && coverage.revisions.some((one) => one > compacted);
-    let chronology = isLive ? await readChronology(live, { decoding }) : undefined;
+    const from = coverage.revisions.reduce((least, one) => Math.min(least, one), Infinity);
+    const to = coverage.revisions.reduce((most, one) => Math.max(most, one), 0);
+    const times = { decoding, revisions: { from, to } };
+    let chronology = isLive ? await readChronology(live, times) : undefined;
     // A real etcd has no times, but its backups may. They are slower to read, so they come second.
     if (chronology?.evidence.length === 0 && isJoined(cluster))
-      chronology = await readChronology(cluster, { decoding, listed: {} });
+      chronology = await readChronology(cluster, { ...times, listed: {} });
     return await findLeftOut(coverage, { source, cluster, until: revision, decoding, chronology });
   } catch (error) {
     // A user who may read only some keys could not take back changes of the others, so no warning

@@ -8,7 +8,7 @@ const LEASE_KEY = /(?:^|\/)leases\/([^/]+)\/[^/]+$/;
  * Maximum number of Leases that are tracked in `kube-system`, and again in all other namespaces
  * together. The separate limit keeps the Leases of nodes from crowding out the control plane's.
  */
-const MAX_LEASES = 12;
+export const MAX_LEASES = 12;
 /** Maximum number of holders and of renewals that are kept. The latest ones are kept. */
 const MAX_HOLDERS = 64;
 const MAX_RENEWALS = 20_000;
@@ -57,10 +57,9 @@ export class LeaseClocks {
     const tracked = namespace === 'kube-system' ? this.#control : this.#others;
     if (value === undefined) return void tracked.delete(name);
     if (!tracked.has(name) && tracked.size >= MAX_LEASES) return;
-    const { kind, object } = decodeValue(key, value, this.#decoding) ?? {};
-    const holder = textAt(object, 'spec', 'holderIdentity');
-    const millis = Date.parse(textAt(object, 'spec', 'renewTime') ?? '');
-    if (kind !== 'Lease' || !holder || !(millis > 0)) return;
+    const renewal = renewalOf(key, value, this.#decoding);
+    if (renewal === undefined) return;
+    const { holder, millis } = renewal;
     const id = `${name} ${holder}`;
     const witness = this.#witnesses.get(id) ?? { holder, spans: [] };
     const last = witness.spans.at(-1);
@@ -109,6 +108,18 @@ export class LeaseClocks {
     const now = isBehind ? latest + Math.min(STALE_MILLIS, ...intervals) : nowMillis;
     return { name: "Kubernetes' Leases", spans, notes, nowMillis: now };
   }
+}
+
+/** Returns who has renewed a Lease and when; undefined for any other value. */
+export function renewalOf(
+  key: Buffer,
+  value: Buffer,
+  decoding: DecodeOptions = {},
+): { readonly holder: string; readonly millis: number } | undefined {
+  const { kind, object } = decodeValue(key, value, decoding) ?? {};
+  const holder = textAt(object, 'spec', 'holderIdentity');
+  const millis = Date.parse(textAt(object, 'spec', 'renewTime') ?? '');
+  return kind === 'Lease' && holder && millis > 0 ? { holder, millis } : undefined;
 }
 
 function latestOf({ spans }: Witness): number {

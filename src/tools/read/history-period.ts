@@ -39,7 +39,8 @@ export async function revisionsOf(
   const { since, until, onNotice } = period;
   if (since === undefined) await reachBack(source, limits.from);
   const listed = { since: since?.millis, until: until?.millis };
-  const times = await TimeReport.of(source, { ...period, listed }, since, until);
+  const revisions = { from: limits.from, to: limits.to ?? Number.POSITIVE_INFINITY };
+  const times = await TimeReport.of(source, { ...period, listed, revisions }, since, until);
   const { chronology } = times.chooser;
   const { compacted } = await source.revisions();
   times.tellNotes();

@@ -3,6 +3,7 @@ import type { TimeEvidence, TimeSpan } from '../../base/time-span.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { errorFromReason, errorText } from '../../client/errors.js';
+import { isRecent } from '../../client/feed/watch-cost.js';
 import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
 import { TIMES_METHODS } from '../../protocol/proto/times-methods.js';
 import { decodeSpans } from '../../storage/revision-times.js';
@@ -10,6 +11,7 @@ import { LeaseClocks } from '../decoding/lease-clocks.js';
 import { SeveralRegistriesError } from '../decoding/object-selector.js';
 import { findRegistryPrefix } from './selected-objects.js';
 import { type KeySource, prefixRange, type SourceRevisions, type TimesRequest } from './source.js';
+import { sampledRenewals } from './time/lease-renewals.js';
 
 interface ClusterAccess {
   readonly client: Client;
@@ -29,7 +31,7 @@ export async function* clusterTimes(
 ): AsyncGenerator<TimeEvidence> {
   const record = await recordOfMember(access, revisions);
   if (record !== undefined) yield record;
-  yield await timesOfLeases(source, revisions.current, request);
+  yield await timesOfLeases(source, revisions, request);
 }
 
 /** Returns undefined if the server keeps no record: it is etcd, a proxy, or an older etcdkit. */
@@ -62,23 +64,22 @@ async function recordOfMember(
   }
 }
 
-/** Reads all changes of Kubernetes' Leases that the cluster still has. */
+/** Estimates times from the renewals of Kubernetes' Leases that the cluster still has. */
 async function timesOfLeases(
   source: KeySource,
-  current: number,
-  { decoding, registryPrefix }: TimesRequest,
+  revisions: SourceRevisions,
+  request: TimesRequest,
 ): Promise<TimeEvidence> {
-  const clocks = new LeaseClocks(decoding);
+  let clocks = new LeaseClocks(request.decoding);
   const notes: string[] = [];
   try {
-    const prefix = await findRegistryPrefix([{ source }], registryPrefix);
-    const range = prefixRange(Buffer.from(`${prefix}leases/`));
-    const changes = (await source.count(range)) === 0 ? [] : source.changes({ range, to: current });
-    for await (const batch of changes) {
-      for (const { isDelete, keyValue } of batch) {
-        clocks.see(keyValue.key, isDelete ? undefined : keyValue.value, keyValue.modRevision);
-      }
-    }
+    clocks = await readClocks(source, revisions, request).catch(async (error: unknown) => {
+      // Kubernetes compacts every five minutes, so a second attempt has time.
+      if (!isEtcdError(error, 'Compacted')) throw error;
+      const { compacted } = await source.revisions();
+      const current = Math.max(revisions.current, compacted);
+      return readClocks(source, { current, compacted }, request);
+    });
   } catch (error) {
     if (error instanceof SeveralRegistriesError) notes.push(error.message);
     // A user who may not read the Leases has no evidence from them.
@@ -88,4 +89,24 @@ async function timesOfLeases(
   const evidence = clocks.evidence(localMillis);
   const clockOffsetMillis = (evidence.nowMillis ?? localMillis) - localMillis;
   return { ...evidence, clockOffsetMillis, notes: [...notes, ...(evidence.notes ?? [])] };
+}
+
+async function readClocks(
+  source: KeySource,
+  revisions: SourceRevisions,
+  request: TimesRequest,
+): Promise<LeaseClocks> {
+  const { current, compacted } = revisions;
+  const clocks = new LeaseClocks(request.decoding);
+  const directory = `${await findRegistryPrefix([{ source }], request.registryPrefix)}leases/`;
+  const range = prefixRange(Buffer.from(directory));
+  if ((await source.count(range)) === 0) return clocks;
+  const renewals = isRecent({ from: compacted + 1, current })
+    ? source.changes({ range, to: current })
+    : sampledRenewals(source, directory, revisions, request);
+  for await (const batch of renewals) {
+    for (const { isDelete, keyValue } of batch)
+      clocks.see(keyValue.key, isDelete ? undefined : keyValue.value, keyValue.modRevision);
+  }
+  return clocks;
 }

@@ -216,6 +216,11 @@ export interface TimesRequest {
    * and `until` (in ms since 1970), with a revision above `after`. A missing field sets no limit.
    */
   readonly listed?: Partial<Record<'since' | 'until' | 'after', number | undefined>> | undefined;
+  /**
+   * Further limits the changes that the caller will list. A running cluster with a long history gives
+   * other revisions only rough times.
+   */
+  readonly revisions?: RevisionSpan | undefined;
 }
 
 /** The keys as they were at a revision. */
