@@ -88,15 +88,18 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
       hasTimes: layout === 'timed changes',
     });
 
+    // The last record of JSON counts all changes, so they must all be read.
+    const maySkipEarlier = flags.limit > 0n && format === 'simple';
     let summary: HistorySummary;
     if (layout === 'actions') {
-      const question = actionsQuestion({ ...options, limit: Number(flags.limit) });
+      const question = actionsQuestion({ ...options, limit: Number(flags.limit), maySkipEarlier });
       const connection = revertFlags(input, names);
       const printer = new ActionPrinter({ ...shown, history, connection });
       summary = await this.answer([request], question, printer);
     } else {
+      const areEnough = maySkipEarlier ? history.fillsLimit : undefined;
       try {
-        summary = await this.answer([request], historyQuestion(options), history);
+        summary = await this.answer([request], historyQuestion({ ...options, areEnough }), history);
       } catch (error) {
         await history.interrupt();
         throw error;

@@ -73,6 +73,13 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
       await this.#flush();
   }
 
+  /** Whether some changes have as many that are shown as `--limit` asks for. Prints nothing. */
+  readonly fillsLimit = (batches: readonly HistoryBatch[]): boolean => {
+    const view = this.#view && this.#timedView();
+    const counts = batches.map((batch) => (view?.entries(batch) ?? batch.changes).length);
+    return counts.reduce((sum, count) => sum + count, 0) >= this.#options.input.flags.limit;
+  };
+
   /** Prints the changes that were read before a failure, unless only the last ones are wanted. */
   async interrupt(): Promise<void> {
     if (this.#options.input.flags.limit === 0n) await this.#flush();
@@ -214,7 +221,7 @@ function restoreRecord(restore: Restore): PlainValue {
 }
 
 function endText(
-  { count, revision, compacted, gaps, restores }: HistorySummary,
+  { count, revision, compacted, readFrom, gaps, restores }: HistorySummary,
   deletions: readonly DeletionReport[],
   none: string,
 ): string {
@@ -223,7 +230,8 @@ function endText(
     return `${which} in no backup${hasDeletion ? '; the key was deleted then' : ''}\n`;
   });
   const changes = count === 0 ? none : counted(count, 'change');
-  const gone = compacted === 0 ? '' : `; those before revision ${compacted} are compacted`;
+  const lost = compacted === 0 ? '' : `; those before revision ${compacted} are compacted`;
+  const gone = readFrom ? `; those before revision ${readFrom} were not read` : lost;
   const namespaces = deletions.map(({ text }) => text).join('');
   const restoreLines = restores.map((restore) => `${restoreText(restore)}\n`);
   return `${[...restoreLines, ...gapLines].join('')}${changes} up to revision ${revision}${gone}\n${namespaces}`;

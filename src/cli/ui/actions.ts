@@ -47,6 +47,7 @@ export async function listActions(
     range: prefix === '' ? undefined : prefixRange(keyBytes(prefix)),
     revisions: list.changes.map(({ revision }) => revision),
     isWanted: isListed,
+    memory: source.index.searched,
   });
   const actions: ShownAction[] = [];
   for (const action of found?.actions.slice(-SHOWN.actions).reverse() ?? []) {

@@ -3,6 +3,7 @@ import { RegistryKeys } from '../../tools/decoding/registry-keys.js';
 import { isJoined, partsIn } from '../../tools/sources/abilities.js';
 import { type KeySource, prefixRange } from '../../tools/sources/source.js';
 import type { TimeBounds } from '../../tools/sources/time/chronology.js';
+import type { WindowMemory } from '../../tools/write/actions/window-reader.js';
 import { type CountedPast, countPast } from './counted-past.js';
 import type { IndexedChange } from './indexed-change.js';
 import type { Span } from './page/api.js';
@@ -51,6 +52,8 @@ interface Window {
  * with the indexes of a store, except in {@link readOrCount}.
  */
 export class ChangeIndex {
+  /** For the search for whole actions, which a live view repeats. These changes have their values. */
+  searched: WindowMemory = { spans: [] };
   readonly #source: Pick<KeySource, 'changes'>;
   readonly #registry = new RegistryKeys();
   /** Most recently used first. */
@@ -68,6 +71,7 @@ export class ChangeIndex {
   forget(): void {
     this.#windows = [];
     this.#counted = undefined;
+    this.searched = { spans: [] };
   }
 
   /** Returns the namespace that an object is in, or is itself; empty for other keys. */

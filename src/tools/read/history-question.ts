@@ -7,6 +7,7 @@ import { hasLog, isJoined } from '../sources/abilities.js';
 import type { OriginalChange } from '../sources/change-origins.js';
 import { reachBack, spanText } from '../sources/gaps.js';
 import type { Restore } from '../sources/lineage.js';
+import { recentStarts } from '../sources/recent-windows.js';
 import { restoresIn, timelineFlags } from '../sources/restores.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 import type { Chronology } from '../sources/time/chronology.js';
@@ -29,7 +30,17 @@ interface HistoryQuestionOptions extends HistoryOptions {
   readonly period?: HistoryPeriod | undefined;
   /** Whether commands with these revisions are printed, which have to name their timeline. */
   readonly namesTimeline?: boolean | undefined;
+  /**
+   * Set if only the latest changes are shown. It tells whether some recent changes are enough for that.
+   * If so, and if it would be costly for a running cluster, the earlier ones are not read.
+   */
+  readonly areEnough?: EnoughTest | undefined;
 }
+
+type EnoughTest = (
+  batches: readonly HistoryBatch[],
+  source: KeySource,
+) => boolean | Promise<boolean>;
 
 /** Some changes, in order. Each has the value that it replaced. */
 export interface HistoryBatch {
@@ -40,6 +51,8 @@ export interface HistoryBatch {
 
 export interface HistorySummary
   extends Readonly<Pick<HistoryReader, 'count' | 'revision' | 'compacted' | 'gaps'>> {
+  /** Set if the changes before this revision were not read, see `areEnough`. */
+  readonly readFrom: number | undefined;
   readonly deletedNamespaces: ObjectHistory['deletions'];
   readonly restores: readonly Restore[];
   /** See {@link timelineFlags}. Empty without `namesTimeline`. */
@@ -57,15 +70,12 @@ export interface HistorySummary
 export function historyQuestion(
   options: HistoryQuestionOptions,
 ): Question<HistoryBatch, HistorySummary> {
-  const { range, scope = range, from = 0, to, period } = options;
+  const { range, scope = range } = options;
   return {
     scope,
     async *answer([source], report) {
-      const { chronology, ...span } = period
-        ? await (await import('./history-period.js')).revisionsOf(period, source, { from, to })
-        : { from, to, chronology: undefined };
-      const reader = new HistoryReader(options);
-      for await (const changes of reader.changes(source, span)) yield { changes, chronology };
+      const { span, reader, batches, isCut } = await chooseReading(source, options);
+      yield* batches;
       for (const text of await lostChanges(source, reader, span.from))
         report({ kind: 'lost-changes', text });
       const { count, revision, compacted, gaps, objects } = reader;
@@ -77,6 +87,7 @@ export function historyQuestion(
         revision,
         compacted,
         gaps,
+        readFrom: isCut ? span.from : undefined,
         restores: restoresIn(source, { from: span.from, to: revision }),
         timelineFlags: flags,
         deletedNamespaces: objects?.deletions ?? [],
@@ -84,6 +95,70 @@ export function historyQuestion(
         requireMatch: (sourceName) => objects?.requireMatch(sourceName, compacted),
       };
     },
+  };
+}
+
+/** The revisions to read, and their times. */
+interface ReadSpan {
+  readonly from: number;
+  readonly to: number | undefined;
+  readonly keptFrom?: number | undefined;
+  readonly chronology: Chronology | undefined;
+}
+
+interface Reading {
+  readonly span: ReadSpan;
+  readonly reader: HistoryReader;
+  readonly batches: AsyncIterable<HistoryBatch> | readonly HistoryBatch[];
+  /** Whether earlier revisions were asked for, but are not needed. */
+  readonly isCut?: true;
+}
+
+/** Looks for enough changes in growing windows from the end, and else reads all that is asked for. */
+async function chooseReading(source: KeySource, options: HistoryQuestionOptions): Promise<Reading> {
+  const { range, scope = range, from = 0, to, areEnough } = options;
+  const period = options.period && {
+    ...options.period,
+    onNotice: onceEach(options.period.onNotice),
+  };
+  const spanFrom = async (first: number): Promise<ReadSpan> =>
+    period
+      ? (await import('./history-period.js')).revisionsOf(period, source, { from: first, to })
+      : { from: first, to, chronology: undefined };
+  const endsByTime = period?.until !== undefined;
+  const starts = areEnough && !endsByTime ? await recentStarts(source, scope, { from, to }) : [];
+  const earliest = starts.at(-1);
+  if (areEnough === undefined || earliest === undefined)
+    return readingOf(source, await spanFrom(from), options);
+  const widest = await spanFrom(earliest);
+  for (const start of starts) {
+    // The period begins within this window, so it is short.
+    if (start < widest.from) return readingOf(source, widest, options);
+    const reading = readingOf(source, { ...widest, from: start, keptFrom: undefined }, options);
+    const batches: HistoryBatch[] = [];
+    for await (const batch of reading.batches) batches.push(batch);
+    const needsMore = reading.reader.objects?.needsEarlierChanges === true;
+    if (!needsMore && (await areEnough(batches, source)))
+      return { ...reading, batches, isCut: true };
+  }
+  return readingOf(source, await spanFrom(from), options);
+}
+
+function readingOf(source: KeySource, span: ReadSpan, options: HistoryOptions): Reading {
+  const reader = new HistoryReader(options);
+  async function* batches(): AsyncGenerator<HistoryBatch> {
+    for await (const changes of reader.changes(source, span))
+      yield { changes, chronology: span.chronology };
+  }
+  return { span, reader, batches: batches() };
+}
+
+/** The times may be read twice, and must not repeat their notices. */
+function onceEach(onNotice: HistoryPeriod['onNotice']): HistoryPeriod['onNotice'] {
+  const told = new Set<string>();
+  return (line) => {
+    if (!told.has(line)) onNotice?.(line);
+    told.add(line);
   };
 }
 

@@ -178,6 +178,15 @@ export class ObjectHistory {
     return [...this.#lives].flatMap(([name, { deletion }]) => (deletion ? [[name, deletion]] : []));
   }
 
+  /**
+   * Whether earlier changes may alter what is said of the selection: a part of it has not matched yet,
+   * or the deletion of a namespace may have begun before.
+   */
+  get needsEarlierChanges(): boolean {
+    const isUnmatched = this.#unknownKinds.length > 0 || this.#matches.unmatched() !== undefined;
+    return isUnmatched || this.deletions.length > 0;
+  }
+
   /** @throws ToolError if a kind is unknown, or a part of the selection has matched nothing */
   requireMatch(source: string, compacted = 0): void {
     const selector = this.#selector;

@@ -1,6 +1,6 @@
 import { keyText } from '../../base/bytes.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { isJoined } from './abilities.js';
+import { isJoined, partsIn } from './abilities.js';
 import { lastPuts } from './net-changes.js';
 import {
   type ChangesRequest,
@@ -14,6 +14,11 @@ import {
 const MAX_KEPT_BYTES = 32 * 1024 * 1024;
 /** Estimated memory overhead of a cached value, in bytes. */
 const KEPT_BYTES = 300;
+/**
+ * A running cluster is asked for this many previous values at the same time, which costs it a fraction
+ * of asking in turn. Backups are searched for one at a time, because each search prepares the next.
+ */
+const CONCURRENT_READS = 32;
 
 /** A change, and the state of the key before it. */
 export interface KeyChange extends SourceChange {
@@ -64,21 +69,36 @@ export async function* keyHistory(
       ? source.before(change, request.needsPrevious)
       : keyAt(source, change.keyValue.key, change.keyValue.modRevision - 1);
   for await (const changes of source.changes(request)) {
-    const found: KeyChange[] = [];
+    const found: { change: SourceChange; previous: KeyValue | undefined }[] = [];
+    const unknown: typeof found = [];
     for (const change of changes) {
       if (!isWanted(change)) continue;
-      let previous: KeyValue | undefined;
+      const entry: (typeof found)[number] = { change, previous: undefined };
       if (mayReplaceValue(change)) {
-        previous = last.of(change.keyValue.key) ?? ifReplacedBy(change, request.knownVersion);
+        entry.previous = last.of(change.keyValue.key) ?? ifReplacedBy(change, request.knownVersion);
         const isStateBeforeKept = change.keyValue.modRevision > Math.max(1, compacted);
-        if (previous === undefined && isStateBeforeKept) previous = await readPrevious(change);
+        if (entry.previous === undefined && isStateBeforeKept) unknown.push(entry);
       }
-      found.push({ ...change, previous });
+      found.push(entry);
       if (change.isDelete) last.delete(change.keyValue.key);
       else last.set(change.keyValue);
     }
-    yield found;
+    const step = isFromCluster(source, changes) ? CONCURRENT_READS : 1;
+    for (let at = 0; at < unknown.length; at += step) {
+      const reads = unknown.slice(at, at + step).map(async (entry) => {
+        entry.previous = await readPrevious(entry.change);
+      });
+      await Promise.all(reads);
+    }
+    yield found.map(({ change, previous }) => ({ ...change, previous }));
   }
+}
+
+function isFromCluster(source: KeySource, changes: readonly SourceChange[]): boolean {
+  const revision = changes[0]?.keyValue.modRevision ?? 0;
+  return (
+    source.kind === 'cluster' && partsIn(source, revision, revision).every(({ isLive }) => isLive)
+  );
 }
 
 /**

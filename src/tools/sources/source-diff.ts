@@ -3,10 +3,10 @@ import { differenceOf, type Equality, joinKeys, type KeyDifference } from '../..
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
-import { extendTo } from './abilities.js';
+import { extendTo, isRunning, sourceAt } from './abilities.js';
 import { summaryOf } from './entry-summary.js';
 import { GapError, gapAround } from './gaps.js';
-import { type KeySource, keyPages, type SourceRange } from './source.js';
+import { type KeySource, keyAt, keyPages, type SourceRange } from './source.js';
 
 /*
  * Compares two states, of one source or of two, as `diff` does. Both are listed in key order with
@@ -18,6 +18,9 @@ const BATCH_KEYS = 1_000;
 const BATCH_BYTES = 4 * 1024 * 1024;
 /** Number of differences fetched together if the sizes of their values are not known. */
 const BATCH_UNKNOWN = 16;
+/** From this many keys on, a cluster's changes tell which to compare, if at most this share. */
+const LARGE_RANGE_KEYS = 5000;
+const MAX_TOUCHED_SHARE = 0.5;
 
 /** The keys of a source at one revision. */
 export interface SourceState {
@@ -48,6 +51,9 @@ export async function* sourceDifferences(
   signal?: AbortSignal,
 ): AsyncGenerator<ContentDifference[]> {
   const isOneCluster = before.source === after.source && before.source.kind === 'cluster';
+  const touched = isOneCluster ? await fewTouchedKeys(before, after, range) : undefined;
+  if (touched !== undefined)
+    return yield* differencesAmong(touched, [before, after], equality, signal);
   const entriesOf = ({ source, revision }: SourceState): AsyncIterable<LiveEntry> =>
     isOneCluster ? entriesByRevision(source, range, revision) : source.summaries(range, revision);
   const batchKeys = isOneCluster ? BATCH_UNKNOWN : BATCH_KEYS;
@@ -70,6 +76,49 @@ export async function* sourceDifferences(
     if (waiting.length === batchKeys || bytes >= BATCH_BYTES) yield await fetch();
   }
   yield await fetch();
+}
+
+/**
+ * Returns the keys that have changed between two recent states of a running cluster, in order, if they
+ * are a small part of a large range. etcd before 3.7 would load all values to list that.
+ */
+async function fewTouchedKeys(
+  before: SourceState,
+  after: SourceState,
+  range: SourceRange,
+): Promise<KeyText[] | undefined> {
+  const from = Math.min(before.revision, after.revision) + 1;
+  const to = Math.max(before.revision, after.revision);
+  const cluster = await sourceAt(before.source, from - 1);
+  if (!isRunning(cluster)) return undefined;
+  const count = await cluster.count(range, to);
+  if (count < LARGE_RANGE_KEYS || (await cluster.isCostly(range, { from, to }))) return undefined;
+  const keys = new Set<KeyText>();
+  for await (const changes of cluster.changes({ range, from, to })) {
+    for (const { keyValue } of changes) keys.add(keyText(keyValue.key));
+    if (keys.size > count * MAX_TOUCHED_SHARE) return undefined;
+  }
+  return [...keys].sort();
+}
+
+async function* differencesAmong(
+  keys: readonly KeyText[],
+  states: readonly [SourceState, SourceState],
+  equality: Equality,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<ContentDifference[]> {
+  const compare = async (text: KeyText): Promise<ContentDifference[]> => {
+    const key = keyBytes(text);
+    const reads = states.map(({ source, revision }) => keyAt(source, key, revision));
+    const [before, after] = await Promise.all(reads);
+    const differs = before && after ? differenceOf(before, after, equality) : (before ?? after);
+    const kind = before && after ? 'changed' : before ? 'removed' : 'added';
+    return differs ? [{ kind, key, before, after }] : [];
+  };
+  for (let at = 0; at < keys.length; at += BATCH_UNKNOWN) {
+    signal?.throwIfAborted();
+    yield (await Promise.all(keys.slice(at, at + BATCH_UNKNOWN).map(compare))).flat();
+  }
 }
 
 /**

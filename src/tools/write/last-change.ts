@@ -6,8 +6,9 @@ import { routineOfKey } from '../decoding/routine-changes.js';
 import { selectionText } from '../kubernetes/objects/last-deletions.js';
 import { Autoscalers } from '../read/autoscalers.js';
 import { decodedSides, describeChange } from '../read/describe-change.js';
-import { lossesIn, NoChangeError, newestFirst, spanText } from '../sources/gaps.js';
+import { lossesIn, NoChangeError, spanText } from '../sources/gaps.js';
 import { type KeyChange, keyHistory } from '../sources/key-history.js';
+import { inGrowingWindows } from '../sources/recent-windows.js';
 import { selectKeys } from '../sources/selected-objects.js';
 import { keyAt, type SourceChange } from '../sources/source.js';
 import type { ChosenChanges, RevisionRun } from './touched-keys.js';
@@ -95,7 +96,7 @@ async function lastRun(search: ChangeSearch): Promise<RevisionRun | undefined> {
     }
     return undefined;
   };
-  for await (const span of newestFirst(source)) {
+  for await (const span of inGrowingWindows(source, range)) {
     const keyFilter = (key: Buffer): boolean => routineOfKey(key) === undefined;
     const request = { range, ...span, needsPrevious: true, keyFilter };
     const history = keyHistory(source, request, await source.revisions(), isCandidate);

@@ -5,6 +5,7 @@ import { matchesContent } from '../../decoding/content-match.js';
 import type { Selection } from '../../decoding/object-selector.js';
 import { partsIn } from '../../sources/abilities.js';
 import { newestFirst, revisionBefore } from '../../sources/gaps.js';
+import { inGrowingWindows } from '../../sources/recent-windows.js';
 import { selectKeys } from '../../sources/selected-objects.js';
 import { type ChangesRequest, prefixRange, type SourceRange } from '../../sources/source.js';
 import type { Registry } from './registry.js';
@@ -31,7 +32,7 @@ export async function deletedNamespace(past: Registry, name: string): Promise<St
   const range = { key: past.keyOf(path), rangeEnd: EMPTY_BYTES };
   let last = present?.isTerminating ? present : undefined;
   if (last === undefined) {
-    for await (const span of newestFirst(past.source)) {
+    for await (const span of inGrowingWindows(past.source, range)) {
       [last] = await lastVersions(past, range, () => true, span);
       if (last !== undefined) break;
     }

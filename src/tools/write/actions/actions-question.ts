@@ -26,6 +26,8 @@ type ActionsOptions = Parameters<typeof historyQuestion>[0] & {
   readonly decoding: DecodeOptions;
   /** Lists only this many actions, the latest ones; 0 lists all. */
   readonly limit: number;
+  /** Whether the revisions before these actions may be left unread, and so uncounted. */
+  readonly maySkipEarlier?: boolean | undefined;
 };
 
 export interface ListedAction extends Standing, Pick<HistorySummary, 'restores' | 'timelineFlags'> {
@@ -46,8 +48,14 @@ export interface ActionsSummary extends HistorySummary {
  * keys.
  */
 export function actionsQuestion(options: ActionsOptions): Question<ListedAction, ActionsSummary> {
-  const history = historyQuestion(options);
-  const { decoding, limit } = options;
+  const { decoding, limit, maySkipEarlier } = options;
+  const areEnough: ActionsOptions['areEnough'] = async (batches, source) => {
+    const grouper = new ActionGrouper({ source, decoding, chronology: batches[0]?.chronology });
+    for (const { changes } of batches) await grouper.see(changes);
+    // The first action may have begun before these changes.
+    return grouper.actions.length > limit;
+  };
+  const history = historyQuestion({ ...options, ...(maySkipEarlier && { areEnough }) });
   return {
     scope: history.scope,
     async *answer(sources, report) {

@@ -10,7 +10,7 @@ import {
 import { narrowed } from '../../sources/time/chronology.js';
 import { type Action, firstRevisionOf, lastRevisionOf } from './action.js';
 import { ActionGrouper, type GroupingOptions, PAUSE_MILLIS } from './action-grouper.js';
-import { WindowReader } from './window-reader.js';
+import { type WindowMemory, WindowReader } from './window-reader.js';
 
 /*
  * The changes of a few selected keys show only parts of actions. To find the other parts, the
@@ -48,6 +48,7 @@ export interface ActionSearch extends GroupingOptions {
   readonly revisions: Iterable<number>;
   /** Whether an action contains one of the changes that `revisions` refers to. */
   readonly isWanted: (action: Action) => boolean;
+  readonly memory?: WindowMemory | undefined;
 }
 
 /**
@@ -73,7 +74,7 @@ export async function wholeActions(search: ActionSearch): Promise<WholeActions |
   const all = await source.revisions();
   const known = { ...all, current: Math.min(all.current, until) };
   const { places, from } = placesOf(search.revisions, known);
-  const reader = new WindowReader(source, range ?? ALL_KEYS, known);
+  const reader = new WindowReader(source, range ?? ALL_KEYS, known, search.memory);
   let actions: Action[] = [];
   try {
     for (;;) {

@@ -17,6 +17,13 @@ import type {
 export const MAX_READ_CHANGES = 10_000;
 const MAX_READ_BYTES = 64 * 1024 * 1024;
 
+type ReadSpan = RevisionSpan & { readonly changes: readonly OriginalChange[] };
+
+/** What the last search has read, for a caller that repeats it with the same source and keys. */
+export interface WindowMemory {
+  spans: readonly ReadSpan[];
+}
+
 /**
  * Reads the changes in a window: a span of revisions around the changes that the user has selected.
  * `whole-actions.ts` searches such windows for the other parts of the same actions. Kubernetes'
@@ -28,12 +35,20 @@ export class WindowReader {
   readonly #range: SourceRange;
   readonly #known: SourceRevisions;
   /** The spans of revisions that have been read, in order, with their changes. */
-  readonly #spans: (RevisionSpan & { readonly changes: readonly OriginalChange[] })[] = [];
+  readonly #spans: ReadSpan[] = [];
+  readonly #remembered: readonly ReadSpan[];
   readonly #times = new Map<number, SourceChange['time']>();
   #count = 0;
   #bytes = 0;
 
-  constructor(source: KeySource, range: SourceRange, known: SourceRevisions) {
+  constructor(
+    source: KeySource,
+    range: SourceRange,
+    known: SourceRevisions,
+    memory?: WindowMemory,
+  ) {
+    this.#remembered = memory?.spans ?? [];
+    if (memory !== undefined) memory.spans = this.#spans;
     this.#source = source;
     this.#range = range;
     this.#known = known;
@@ -66,23 +81,33 @@ export class WindowReader {
     // Leases and events are skipped by their keys. They change so often that looking up their
     // previous values would cost more than reading all other changes.
     const keyFilter = (key: Buffer) => routineOfKey(key, DEFAULT_REGISTRY_PREFIX) === undefined;
-    const isWanted = ({ keyValue, time }: SourceChange): boolean => {
+    const isWanted = ({ keyValue }: SourceChange): boolean => {
       if (!keyFilter(keyValue.key)) return false;
-      if (time !== undefined) this.#times.set(keyValue.modRevision, time);
       this.#count++;
       return !isFull();
     };
-    const request = { range: this.#range, ...span, acceptsLoss: true, keyFilter };
-    const history = keyHistory(this.#source, request, this.#known, isWanted);
     const changes: OriginalChange[] = [];
-    for await (const batch of withOrigins(history, this.#source, this.#range)) {
+    const keep = (batch: readonly OriginalChange[]): void => {
       for (const change of batch) {
+        const { keyValue, previous, time } = change;
         changes.push(change);
-        this.#bytes += change.keyValue.value.length + (change.previous?.value.length ?? 0);
+        if (time !== undefined) this.#times.set(keyValue.modRevision, time);
+        this.#bytes += keyValue.value.length + (previous?.value.length ?? 0);
       }
-      if (isFull()) return false;
+    };
+    // A window that reaches the newest revision grows from search to search.
+    const start = this.#remembered.find(({ from, to }) => from === span.from && to <= span.to);
+    keep(start?.changes.filter(isWanted) ?? []);
+    const from = (start?.to ?? span.from - 1) + 1;
+    const request = { range: this.#range, from, to: span.to, acceptsLoss: true, keyFilter };
+    const history = keyHistory(this.#source, request, this.#known, isWanted);
+    for await (const batch of from > span.to
+      ? []
+      : withOrigins(history, this.#source, this.#range)) {
+      keep(batch);
+      if (isFull()) break;
     }
-    this.#spans.push({ ...span, changes });
-    return true;
+    if (!isFull()) this.#spans.push({ ...span, changes });
+    return !isFull();
   }
 }

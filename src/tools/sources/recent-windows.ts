@@ -1,0 +1,49 @@
+import { isRunning, sourceAt } from './abilities.js';
+import { newestFirst } from './gaps.js';
+import type { KeySource, RevisionSpan, SourceRange } from './source.js';
+
+/** The first window has this many revisions, and each further one this many times the last. */
+const FIRST_WINDOW = 250;
+const GROWTH = 4;
+
+/**
+ * For a search that may end with the newest changes. If a running cluster would suffer from a read of
+ * the whole span, this returns ever earlier revisions from which on to look first, as long as that is
+ * cheap. For any other source, and for a short history, there are none.
+ */
+export async function recentStarts(
+  source: KeySource,
+  range: SourceRange,
+  span: { readonly from: number; readonly to: number | undefined },
+): Promise<number[]> {
+  const cluster = source.kind === 'cluster' ? await sourceAt(source, undefined) : source;
+  if (!isRunning(cluster)) return [];
+  const { current, compacted } = await cluster.revisions();
+  const [oldest, to] = [Math.max(span.from, compacted + 1), Math.min(span.to ?? current, current)];
+  if (oldest > to || !(await cluster.isCostly(range, { from: oldest, to }))) return [];
+  const starts: number[] = [];
+  for (let width = FIRST_WINDOW; to - width >= oldest; width *= GROWTH) {
+    const from = to - width + 1;
+    if (await cluster.isCostly(range, { from, to })) break;
+    starts.push(from);
+  }
+  return starts;
+}
+
+/**
+ * For the search of a last change. Like `newestFirst`, but divides the long history of a running
+ * cluster further.
+ */
+export async function* inGrowingWindows(
+  source: KeySource,
+  range: SourceRange,
+): AsyncGenerator<RevisionSpan> {
+  for await (const span of newestFirst(source)) {
+    let { to } = span;
+    for (const from of await recentStarts(source, range, span)) {
+      yield { from, to };
+      to = from - 1;
+    }
+    yield { from: span.from, to };
+  }
+}
