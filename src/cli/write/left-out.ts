@@ -1,7 +1,8 @@
 import { counted } from '../../base/counted.js';
 import { shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
-import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
+import { isRefusedCall } from '../../client/errors.js';
+import { GrpcCode, RpcError } from '../../protocol/proto/errors.js';
 import { isJoined, sourceAt } from '../../tools/sources/abilities.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import { readChronology } from '../../tools/sources/time/read-chronology.js';
@@ -110,7 +111,7 @@ async function search(write: SelectedChanges, target: WriteTarget): Promise<Left
   } catch (error) {
     // A user who may read only some keys could not take back changes of the others, so no warning
     // is needed.
-    if (isEtcdError(error, 'PermissionDenied')) return undefined;
+    if (isRefusedCall(error)) return undefined;
     const isFailedCall = error instanceof RpcError && error.code !== GrpcCode.Canceled;
     if (!(error instanceof ToolError || isFailedCall)) throw error;
     terminal.error(

@@ -163,6 +163,11 @@ describeReleases('the long past of a real etcd', ['main', 4, 5, 6], (release) =>
     expect(bytes).toBeLessThan(2 * databaseBytes);
   });
 
+  it('shows its last actions to a user who may read only a prefix', async () => {
+    const question = ['history', '/app/', '--prefix', '--actions', '--limit=3'];
+    expect((await run('reader', ...question)).stdout).toContain('3 actions');
+  });
+
   it('is fetched by the web UI only when a view needs it, and then once', async () => {
     const connection = [`--endpoints=${history.etcd.endpoint}`, '--user=root:secret'];
     const ui = await startUi(connection, { environment: { TMPDIR: tmpdir() } });

@@ -1,4 +1,4 @@
-import { isEtcdError } from '../../../protocol/proto/errors.js';
+import { isRefusedCall } from '../../../client/errors.js';
 import { hasLog, isJoined } from '../../sources/abilities.js';
 import { gapsIn, reachBack } from '../../sources/gaps.js';
 import {
@@ -88,7 +88,7 @@ export async function wholeActions(search: ActionSearch): Promise<WholeActions |
       if (!grown.includes(true)) return { actions, from };
     }
   } catch (error) {
-    if (isEtcdError(error, 'PermissionDenied')) return undefined;
+    if (isRefusedCall(error)) return undefined;
     throw error;
   }
 }
