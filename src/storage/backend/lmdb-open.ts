@@ -40,7 +40,7 @@ const READER_SLOTS_BYTES = MAX_READERS * 64;
  * @throws any error; {@link openFailure} explains it
  */
 export async function openLmdb(path: string, options: RootDatabaseOptions): Promise<LmdbRoot> {
-  const { open } = await import('lmdb').catch((error: unknown) => {
+  const lmdb = await import('lmdb').catch((error: unknown) => {
     // Without V8's own API the module also fits later releases of Node.js.
     const reason = nativeModuleFailure('lmdb', error, ['ENABLE_V8_FUNCTIONS=false']);
     throw new BackendOpenError(path, reason, { cause: error });
@@ -52,7 +52,10 @@ export async function openLmdb(path: string, options: RootDatabaseOptions): Prom
   if (file?.isFile() === false) throw new BackendOpenError(path, 'it is not a regular file');
   const mapSize = mapBytesFor(file?.size ?? 0, freeAddressSpace());
   if (!(await hasReaderTable(path))) await createReaderTable(path);
-  return open(path, {
+  // lmdb-js keeps every table that it has opened, by the name of its file, and never reads that
+  // list. Each snapshot from a leader has a new name.
+  (lmdb as typeof lmdb & { allDbs: Map<string, unknown> }).allDbs.clear();
+  return lmdb.open(path, {
     ...options,
     noSubdir: true,
     pageSize: LMDB_PAGE_BYTES,

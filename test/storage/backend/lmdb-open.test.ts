@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { BackendOpenError } from '../../../src/storage/backend/backend.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../src/storage/backend/lmdb.js';
+import { LmdbEnvironment } from '../../../src/storage/backend/lmdb-environment.js';
 import { mapBytesFor, requireRoomToGrow } from '../../../src/storage/backend/lmdb-map.js';
 import { openFailure } from '../../../src/storage/backend/lmdb-open.js';
 import { MAX_WHOLE_ROWS } from '../../../src/storage/backend/written-ahead.js';
@@ -32,6 +33,17 @@ async function changeMetaPages(path: string, change: (page: Buffer) => void): Pr
 }
 
 describe('opening an LMDB file', () => {
+  it('keeps no more of earlier files if each has a new name, as received snapshots do', async () => {
+    const directory = await tempDir();
+    const { allDbs } = (await import('lmdb')) as unknown as { allDbs: Map<string, unknown> };
+    const kept = new Set<number>();
+    for (const name of ['1.snap.lmdb', '2.snap.lmdb', '3.snap.lmdb']) {
+      await (await LmdbEnvironment.open(join(directory, name), { noSync: true })).close();
+      kept.add(allDbs.size);
+    }
+    expect([...kept]).toHaveLength(1);
+  });
+
   it.each<[string, (table: string) => unknown]>([
     ['is missing', () => {}],
     ['is empty', (table) => writeFile(table, '')],
