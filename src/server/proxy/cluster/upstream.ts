@@ -1,12 +1,9 @@
 import type { CallOptions, RpcCaller } from '../../../client/caller.js';
 import { WatchClient } from '../../../client/watch-client.js';
-import type { CallContext } from '../../../protocol/grpc/transport.js';
+import type { CallContext, ServerStream } from '../../../protocol/grpc/transport.js';
 import { tokenOf } from '../../services/callers.js';
 import { requiresLeader } from '../../services/checks.js';
 import { LeaseRenewals } from './lease-renewals.js';
-
-/** Maximum number of remembered identities; the least recently used one is evicted first. */
-const MAX_IDENTITIES = 1024;
 
 /** How the proxy calls the cluster on behalf of the clients that send the same token. */
 export interface Identity {
@@ -25,35 +22,32 @@ export interface Identity {
 /** The cluster behind the proxy. Every call carries the token of the client that made it. */
 export class Upstream {
   readonly #caller: RpcCaller;
-  /** Maps each token to its identity. The least recently used entry comes first. */
-  readonly #identities = new Map<string, Identity>();
+  /** The tokens that have open streams. Each login makes a new token, so no others are kept. */
+  readonly #inUse = new Map<string, { readonly identity: Identity; streams: number }>();
 
   constructor(caller: RpcCaller) {
     this.#caller = caller;
   }
 
-  identityOf(context: CallContext): Identity {
-    const token = tokenOf(context) ?? '';
-    const identity = this.#identities.get(token) ?? this.#create(token);
-    this.#identities.delete(token);
-    this.#identities.set(token, identity);
-    return identity;
+  /** Returns what a new stream shares with the other streams of its token. */
+  identityOf(stream: ServerStream): Identity {
+    const token = tokenOf(stream.context) ?? '';
+    const use = this.#inUse.get(token) ?? { identity: this.#create(token), streams: 0 };
+    this.#inUse.set(token, use);
+    use.streams++;
+    stream.onClose(() => {
+      if (--use.streams === 0) this.#inUse.delete(token);
+    });
+    return use.identity;
   }
 
   /** Forwards the encoded request of a unary method and returns the encoded response. */
   call(path: string, request: Uint8Array, context: CallContext): Promise<Buffer> {
-    return this.identityOf(context).caller.forward(path, request, callOptions(context));
+    const caller = this.#caller.withToken(tokenOf(context) ?? '');
+    return caller.forward(path, request, callOptions(context));
   }
 
-  /**
-   * Creates an identity and evicts the least recently used one if the cache is full. An evicted
-   * identity continues to serve the streams that use it.
-   */
   #create(token: string): Identity {
-    const [oldest] = this.#identities.keys();
-    if (oldest !== undefined && this.#identities.size >= MAX_IDENTITIES) {
-      this.#identities.delete(oldest);
-    }
     const caller = this.#caller.withToken(token);
     const watch = new WatchClient(caller);
     return {

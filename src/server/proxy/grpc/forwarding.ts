@@ -21,7 +21,7 @@ export function forwardedMethods(
 
 /** Forwards a request and streams its responses back, only as fast as the client reads them. */
 function forwardStream(upstream: Upstream, path: string, stream: ServerStream): void {
-  const { caller } = upstream.identityOf(stream.context);
+  const { caller } = upstream.identityOf(stream);
   const options = callOptions(stream.context);
   const context = new CallContext(caller.clock, options);
   let call: TransportCall | undefined;

@@ -41,8 +41,7 @@ export function leaseService(upstream: Upstream, namespace: Namespace): RpcMetho
     {
       path: lease.leaseKeepAlive.path,
       kind: 'bidiStream',
-      handle: (stream) =>
-        new RenewalSession(upstream.identityOf(stream.context).renewals, stream).start(),
+      handle: (stream) => new RenewalSession(upstream.identityOf(stream).renewals, stream).start(),
     },
   ];
 }

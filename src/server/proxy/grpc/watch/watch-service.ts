@@ -61,7 +61,7 @@ class WatchSession {
   #hasEnded = false;
 
   constructor(upstream: Upstream, watches: SharedWatches, stream: ServerStream) {
-    this.identity = upstream.identityOf(stream.context);
+    this.identity = upstream.identityOf(stream);
     this.requireLeader = requiresLeader(stream.context);
     this.#watches = watches;
     this.#stream = stream;
