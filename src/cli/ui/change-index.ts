@@ -1,4 +1,5 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { firstIndex } from '../../base/sorted-keys.js';
 import { RegistryKeys } from '../../tools/decoding/registry-keys.js';
 import { isJoined, partsIn } from '../../tools/sources/abilities.js';
 import { type KeySource, prefixRange } from '../../tools/sources/source.js';
@@ -38,7 +39,7 @@ interface Window {
   readonly prefix: KeyText;
   /** A text that every remembered key contains: `/shop` for the namespace `shop`, or else empty. */
   readonly part: string;
-  readonly from: number;
+  from: number;
   to: number;
   /** The last revision of which changes were dropped; 0 if none were. */
   cutAt: number;
@@ -72,6 +73,21 @@ export class ChangeIndex {
     this.#windows = [];
     this.#counted = undefined;
     this.searched = { spans: [] };
+  }
+
+  /** Drops the changes up to a compacted revision, which the page no longer shows. */
+  forgetUpTo(revision: number): void {
+    void this.#inTurn(async () => {
+      this.#windows = this.#windows.filter(({ to }) => to > revision);
+      for (const window of this.#windows) {
+        const { changes } = window;
+        changes.splice(
+          0,
+          firstIndex(changes, (change) => change.revision > revision),
+        );
+        window.from = Math.max(window.from, revision + 1);
+      }
+    });
   }
 
   /** Returns the namespace that an object is in, or is itself; empty for other keys. */

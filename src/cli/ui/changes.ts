@@ -137,6 +137,8 @@ export class Changes {
     wanted: readonly IndexedChange[],
     signal: AbortSignal,
   ): Promise<Description[]> {
+    const revisions = await this.#source.revisions();
+    this.#forgetUpTo(revisions.compacted);
     const found = wanted.map((change) => this.#described.get(change));
     const [first, last] = [found.indexOf(undefined), found.lastIndexOf(undefined)];
     const unknown = wanted.slice(first, last + 1);
@@ -154,7 +156,7 @@ export class Changes {
     };
     const request = { range: prefixRange(keyBytes(prefix)), from, to };
     let at = first;
-    for await (const batch of keyHistory(keys, request, await this.#source.revisions(), isWanted)) {
+    for await (const batch of keyHistory(keys, request, revisions, isWanted)) {
       for (const change of batch) {
         const description = await this.#describe(change);
         this.#keep(wanted[at] as IndexedChange, description);
@@ -167,6 +169,12 @@ export class Changes {
     throw new ToolError('failed', 'the history has changed since it was read', {
       hint: 'Reload the page.',
     });
+  }
+
+  #forgetUpTo(compacted: number): void {
+    for (const change of this.#described.keys()) {
+      if (change.revision <= compacted) this.#described.delete(change);
+    }
   }
 
   #keep(change: IndexedChange, description: Description): void {

@@ -139,6 +139,7 @@ export class ShownSource {
     }
     const gaps = JSON.stringify(revisions.gaps ?? []);
     if (gaps !== this.#gaps) this.index.forget();
+    this.index.forgetUpTo(revisions.compacted);
     [this.#current, this.#gaps] = [revisions.current, gaps];
     return revisions;
   }

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
@@ -51,4 +52,21 @@ it('keeps the descriptions of changes without their values', async () => {
   // Two values for each of 200 changes would take four times as much.
   expect(liveHeapBytes() - before).toBeLessThan(100 * VALUE_BYTES);
   expect((await changes.list({}, signal)).changes).toEqual(newest);
+});
+
+it('lets go of the changes that a running cluster has compacted', async () => {
+  let revisions = { current: REVISIONS, compacted: 0 };
+  const running = { ...keys, revisions: async () => revisions } as KeySource;
+  const source = new ShownSource({ keys: running, prefix: '', separator: '/', decoding: {} });
+  const changes = new Changes(source, inCluster({ program: ['etcdkit'], connection: [] }, []));
+  await changes.list({}, signal);
+  const [old, kept] = await source.index
+    .read('', { from: REVISIONS - 1, to: REVISIONS }, signal)
+    .then((span) => span.changes.map((change) => new WeakRef(change)));
+  revisions = { current: REVISIONS, compacted: REVISIONS - 1 };
+  await expect.poll(() => source.revisions()).toEqual(revisions);
+  expect((await changes.list({}, signal)).changes).toMatchObject([{ revision: REVISIONS }]);
+  await setImmediate();
+  liveHeapBytes();
+  expect([old?.deref(), kept?.deref()?.revision]).toEqual([undefined, REVISIONS]);
 });
