@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { PairFiles } from '../src/protocol/tls/server/self-signed.js';
 import { createCertificate, enableAuth } from './access.js';
+import { ageingFigures } from './ageing/ageing-bench.js';
 import { BackupBench } from './backup-bench.js';
 import { ClusterBench } from './cluster-bench.js';
 import { replayFigures, stalledSnapshotFigures, steadyFigures } from './cluster-traffic-bench.js';
@@ -57,6 +58,8 @@ export interface BenchPrograms {
   readonly ourProgram: string;
   /** The directory with our etcdctl, etcdutl and etcdkit. */
   readonly ourTools: string;
+  /** The script that measures the heap of one of our programs from within. */
+  readonly heapProbe: string;
 }
 
 /** Runs the workloads and collects the figures. In each round the servers take turns. */
@@ -162,6 +165,8 @@ export class Bench {
     if (only.includes('stalled-snapshot'))
       figures.push(...(await stalledSnapshotFigures(this.#parts)));
     if (only.includes('steady')) figures.push(...(await steadyFigures(this.#parts)));
+    if (only.includes('ageing'))
+      figures.push(...(await ageingFigures(this.#parts, this.#programs.heapProbe)));
     return figures;
   }
 

@@ -30,6 +30,8 @@ export interface BenchOptions {
   readonly objects: number;
   /** A regular expression for the titles of the commands in the workload `footprint`. */
   readonly rows: string;
+  /** Length of the workload `ageing`. */
+  readonly minutes: number;
   readonly jsonFile: string | undefined;
   /** Directory for the CPU profiles of our server; undefined disables profiling. */
   readonly profileDirectory: string | undefined;
@@ -42,9 +44,9 @@ export const USAGE = `npm run bench -- [options]
 Measures this server and a real etcd side by side, with the same load, on the same disk.
 
   --only LIST      workloads: ${WORKLOAD_NAMES.join(',')}
-                   Default: all but everyday, footprint, large, light-load, list, stalled-snapshot,
-                   steady; apiserver only with Kubernetes in $ETCDKIT_KUBERNETES_BIN_DIR; go-client
-                   only with --benchmark
+                   Default: all but ageing, everyday, footprint, large, light-load, list,
+                   stalled-snapshot, steady; apiserver only with Kubernetes in
+                   $ETCDKIT_KUBERNETES_BIN_DIR; go-client only with --benchmark
   --server WHICH   ours, etcd or both (default both; with --profile: ours)
   --seconds N      measured time of one run (default 4)
   --runs N         runs per workload and server, of which the median counts (default 3)
@@ -61,6 +63,7 @@ Measures this server and a real etcd side by side, with the same load, on the sa
   --rounds N       rounds of changes for apiserver (default 15)
   --objects N      keys, and uncompacted revisions, for footprint (default 15000)
   --rows PATTERN   commands for footprint, such as 'history|revert' (default: all)
+  --minutes N      length of ageing, at least 4 (default 30)
   --json FILE      write all results there, too
   --profile DIR    write a CPU profile of our server for each workload to DIR, and a summary
   --check          exit with 1 if a target is missed
@@ -90,6 +93,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
       rounds: { type: 'string', default: '15' },
       objects: { type: 'string', default: '15000' },
       rows: { type: 'string', default: '' },
+      minutes: { type: 'string', default: '30' },
       json: { type: 'string' },
       profile: { type: 'string' },
       check: { type: 'boolean', default: false },
@@ -113,6 +117,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
     rounds: positive('rounds', values.rounds),
     objects: positive('objects', values.objects),
     rows: values.rows,
+    minutes: positive('minutes', values.minutes),
     jsonFile: values.json,
     profileDirectory: values.profile,
     check: values.check,
@@ -122,6 +127,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
 function workloadsOf(list: string | undefined, hasBenchmark: boolean): readonly WorkloadName[] {
   if (list === undefined) {
     const left: WorkloadName[] = [
+      'ageing',
       'everyday',
       'footprint',
       'large',

@@ -59,7 +59,7 @@ function detailRow(title: string, kind: ServerKind, run: LoadResult): string[] {
 }
 
 function targetText({ least, most, ceiling }: Target): string {
-  if (ceiling !== undefined) return `ours <= ${ceiling}`;
+  if (ceiling !== undefined) return `ours <= ${readable(ceiling)}`;
   return least === undefined ? `<= ${most}` : `>= ${least}`;
 }
 

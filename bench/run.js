@@ -28,5 +28,6 @@ const { main } = await import(`${outdir}/main.mjs`);
 process.exitCode = await main(process.argv.slice(2), {
   loadProgram: `${outdir}/child.mjs`,
   ourTools: `${root}bin`,
+  heapProbe: `${root}bench/ageing/probe.cjs`,
   ourProgram: isProfiled ? `${outdir}/server.mjs` : `${root}bin/etcd.js`,
 });

@@ -187,10 +187,7 @@ export class ServerProcess {
   }
 
   memory(): Memory {
-    const status = readFileSync(`/proc/${this.pid}/status`, 'latin1');
-    const octets = (field: string): number =>
-      Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1]) * 1024;
-    return { resident: octets('VmRSS'), peak: octets('VmHWM'), anonymous: octets('RssAnon') };
+    return memoryOf(this.pid);
   }
 
   get #logPath(): string {
@@ -200,6 +197,13 @@ export class ServerProcess {
   #logTail(): string {
     return readFileSync(this.#logPath, 'utf8').slice(-LOG_TAIL);
   }
+}
+
+export function memoryOf(pid: number): Memory {
+  const status = readFileSync(`/proc/${pid}/status`, 'latin1');
+  const octets = (field: string): number =>
+    Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1]) * 1024;
+  return { resident: octets('VmRSS'), peak: octets('VmHWM'), anonymous: octets('RssAnon') };
 }
 
 function tlsFlags(tls: PairFiles | undefined): string[] {

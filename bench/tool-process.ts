@@ -9,8 +9,8 @@ import type { ServerProgram } from './server-process.js';
 const POLL_MILLIS = 10;
 const ERROR_TAIL = 1000;
 
-/** The tools of etcd, and etcdkit for the commands that etcd does not have. */
-export type ToolName = 'etcdctl' | 'etcdutl' | 'etcdkit';
+/** The programs of etcd, and etcdkit for the commands that etcd does not have. */
+export type ToolName = 'etcd' | 'etcdctl' | 'etcdutl' | 'etcdkit';
 
 export interface ToolRun {
   readonly seconds: number;

@@ -60,6 +60,7 @@ export const WORKLOAD_NAMES = [
   'light-load',
   'stalled-snapshot',
   'steady',
+  'ageing',
 ] as const;
 export type WorkloadName = (typeof WORKLOAD_NAMES)[number];
 

@@ -1,0 +1,176 @@
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ServerKind } from '../options.js';
+import type { BenchParts } from '../parts.js';
+import { type Figure, plainFigure } from '../results.js';
+import { MEBIBYTE } from '../rounds.js';
+import { ROLES, type Role } from './aged-process.js';
+import { AgeingLoad, TURN_CYCLES } from './ageing-load.js';
+import { type Growth, growthOf, sum } from './growth.js';
+import * as measures from './measures.js';
+import { Site } from './site.js';
+
+/** A period is rounds of load, then a pause in which the site settles and is measured. */
+const PERIOD = { millis: 60_000, rounds: 2 };
+/** A round is each chore once, and these many cycles meanwhile. */
+const ROUND = { cycles: TURN_CYCLES, cycleMillis: 2700, handshakes: 4 };
+/** A cycle that waits for a lost request does not hold up the next ones. */
+const CYCLES_AT_ONCE = 2;
+const PERIOD_CYCLES = PERIOD.rounds * ROUND.cycles;
+/** In this time an idle process returns its free memory to the system. */
+const TRIM_MILLIS = 1500;
+/** Two samples always lie on a line. */
+const LEAST_PERIODS = 4;
+const SNAPSHOT_COUNT = 1000;
+/** A request that is lost with a leader or a link must not hold up its round for long. */
+const CALL_MILLIS = 10_000;
+const SEED = 1;
+
+/** The first collects the garbage. */
+const MEASURES = [
+  { title: 'live heap', read: measures.liveBytes, isBytes: true },
+  { title: 'anonymous memory', read: measures.anonymousBytes, isBytes: true },
+  { title: 'descriptors', read: measures.descriptors, isBytes: false },
+  { title: 'threads', read: measures.threads, isBytes: false },
+  { title: 'temporary files', read: measures.temporaryFiles, isBytes: false },
+  { title: 'metric series', read: measures.metricSeries, isBytes: false },
+] as const;
+
+interface Run {
+  readonly connections: number;
+  readonly minutes: number;
+  /** By {@link titleOf}: a sample from the end of each period. */
+  readonly series: ReadonlyMap<string, readonly number[]>;
+}
+
+/**
+ * Ages a site of each kind, at the same time, and reports what has grown in the second half. The
+ * first half is the warm-up, in which code is compiled and caches fill.
+ */
+export async function ageingFigures(parts: BenchParts, probe: string): Promise<Figure[]> {
+  const runs = new Map<ServerKind, Run>();
+  const age = (kind: ServerKind): Promise<void> =>
+    parts.attempt(`${kind}, ageing`, async () => {
+      const site = new Site({
+        directory: join(parts.directory, `${kind}-ageing`),
+        etcd: parts.tool(kind, 'etcd'),
+        ours: kind === 'ours' ? { etcdkit: parts.tool(kind, 'etcdkit'), probe } : undefined,
+        generations: Number.POSITIVE_INFINITY,
+        snapshotCount: SNAPSHOT_COUNT,
+      });
+      try {
+        await site.start();
+        using load = new AgeingLoad(site, SEED, CALL_MILLIS);
+        runs.set(kind, await run(site, load, parts, kind));
+        const failures = load.mostlyFailed();
+        if (failures.length > 0) throw new Error(failures.join('\n'));
+      } finally {
+        await site.stop();
+      }
+    });
+  await Promise.all(parts.options.servers.map(age));
+  return figuresOf(runs);
+}
+
+/** A busy machine makes the run longer, and leaves its work the same. */
+async function run(
+  site: Site,
+  load: AgeingLoad,
+  { options, progress }: BenchParts,
+  kind: ServerKind,
+): Promise<Run> {
+  const series = new Map<string, number[]>();
+  const started = performance.now();
+  for (let period = 1; period <= Math.max(options.minutes, LEAST_PERIODS); period++) {
+    for (let round = 0; round < PERIOD.rounds; round++) await runRound(load);
+    await load.settle();
+    const samples = await sample(site);
+    for (const [title, value] of samples) series.set(title, [...(series.get(title) ?? []), value]);
+    progress(`ageing: ${kind}, minute ${period}: ${JSON.stringify(Object.fromEntries(samples))}`);
+    await sleepUntil(started + period * PERIOD.millis);
+  }
+  for (const [name, { succeeded, failed, lastFailure }] of load.tallies) {
+    const failures = failed === 0 ? '' : `, ${failed} failed, the last with: ${lastFailure}`;
+    progress(`ageing: ${kind}, ${name}: ${succeeded} done${failures}`);
+  }
+  return { connections: load.connections, minutes: (performance.now() - started) / 60_000, series };
+}
+
+async function runRound(load: AgeingLoad): Promise<void> {
+  const started = performance.now();
+  const cycles = new Array(ROUND.cycles).keys();
+  const takeCycles = async (): Promise<void> => {
+    for (const cycle of cycles) {
+      await sleepUntil(started + cycle * ROUND.cycleMillis);
+      await load.cycle(ROUND.handshakes);
+    }
+  };
+  await Promise.all([load.chores(), ...Array.from({ length: CYCLES_AT_ONCE }, takeCycles)]);
+}
+
+function sleepUntil(millis: number): Promise<void> {
+  return sleep(Math.max(0, millis - performance.now()));
+}
+
+/** The members count by their mean, because what the leader holds moves between them. */
+async function sample(site: Site): Promise<Map<string, number>> {
+  const samples = new Map<string, number>();
+  for (const { title, read } of MEASURES) {
+    for (const role of ROLES) {
+      const processes = site.processes.filter(({ plan }) => plan.role === role);
+      const found = await Promise.all(processes.map((process) => read(process, site)));
+      const values = found.filter((value) => value !== undefined);
+      if (values.length > 0) samples.set(titleOf(role, title), sum(values) / values.length);
+    }
+    if (read === measures.liveBytes) await sleep(TRIM_MILLIS);
+  }
+  return samples;
+}
+
+function titleOf(role: Role, measure: string): string {
+  return `${role}: ${measure}`;
+}
+
+function figuresOf(runs: ReadonlyMap<ServerKind, Run>): Figure[] {
+  const figure = (title: string, unit: string, read: (run: Run) => readonly number[]): Figure =>
+    plainFigure(
+      { workload: 'ageing', title, unit, target: undefined },
+      new Map([...runs].map(([kind, run]) => [kind, read(run)])),
+    );
+  const figures = [
+    figure('ageing: length', 'min', ({ minutes }) => [minutes]),
+    figure('  connections', '', ({ connections }) => [connections]),
+  ];
+  for (const role of ROLES) {
+    for (const { title: measure, isBytes } of MEASURES) {
+      const title = titleOf(role, measure);
+      if (![...runs.values()].some(({ series }) => series.has(title))) continue;
+      const secondHalf = ({ series }: Run): readonly number[] => {
+        const all = series.get(title) ?? [];
+        return all.slice(Math.floor(all.length / 2) - 1);
+      };
+      const perCycle = (name: string, part: keyof Growth): Figure => {
+        const measured = figure(name, isBytes ? 'B/cycle' : '/1000 cycles', (run) => {
+          const samples = secondHalf(run);
+          if (samples.length === 0) return [];
+          const cycles = (samples.length - 1) * PERIOD_CYCLES;
+          return [(growthOf(samples)[part] / cycles) * (isBytes ? 1 : 1000)];
+        });
+        return { ...measured, ratio: undefined };
+      };
+      const noise = perCycle('  noise', 'noise');
+      const ceiling = noise.values.ours;
+      figures.push(
+        figure(title, isBytes ? 'MiB' : '', (run) =>
+          secondHalf(run).map((value) => (isBytes ? value / MEBIBYTE : value)),
+        ),
+        {
+          ...perCycle('  growth', 'rise'),
+          target: ceiling === undefined ? undefined : { ceiling },
+        },
+        noise,
+      );
+    }
+  }
+  return figures;
+}
