@@ -151,11 +151,12 @@ describe('the source files', () => {
     expect(upward).toEqual([]);
   });
 
-  it('of the server use no tools but those for backups', () => {
+  it('of the server use no tools but those for backups and for the backlog of a standby', () => {
     const used = files
       .filter((file) => isBelow(file, ['src/server/']))
       .flatMap(({ imports }) => imports.map(({ target }) => target));
-    expect(used.filter((target) => /^src\/tools\/(?!backup\/)/.test(target))).toEqual([]);
+    const forbidden = /^src\/tools\/(?!backup\/|past\/backlog\.ts)/;
+    expect(used.filter((target) => forbidden.test(target))).toEqual([]);
   });
 
   it('follow the import rule that docs/ARCHITECTURE.md states', () => {

@@ -11,7 +11,7 @@ import { LeaseClocks } from '../decoding/lease-clocks.js';
 import { SeveralRegistriesError } from '../decoding/object-selector.js';
 import { findRegistryPrefix } from './selected-objects.js';
 import { type KeySource, prefixRange, type SourceRevisions, type TimesRequest } from './source.js';
-import { sampledRenewals } from './time/lease-renewals.js';
+import { sampledRenewals } from './lease-renewals.js';
 
 interface ClusterAccess {
   readonly client: Client;

@@ -1,9 +1,9 @@
-import { keyText } from '../../../base/bytes.js';
-import { nodeClock } from '../../../base/platform/time/node-clock.js';
-import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
-import { MAX_LEASES, renewalOf } from '../../decoding/lease-clocks.js';
-import { isOpen, KeyVersions, missingVersions, type Stretch } from '../../past/key-versions.js';
-import { isRunning } from '../abilities.js';
+import { keyText } from '../../base/bytes.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { MAX_LEASES, renewalOf } from '../decoding/lease-clocks.js';
+import { isOpen, KeyVersions, missingVersions, type Stretch } from '../past/key-versions.js';
+import { isRunning } from './abilities.js';
 import {
   type KeySource,
   keyAt,
@@ -12,7 +12,7 @@ import {
   type SourceRange,
   type SourceRevisions,
   type TimesRequest,
-} from '../source.js';
+} from './source.js';
 
 /*
  * Finds the renewals of Kubernetes' Leases in a long history, without a watch that would make etcd go

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { keyText } from '../../../../src/base/bytes.js';
-import { boundsOf, isWithin } from '../../../../src/base/range-bounds.js';
-import { firstIndex } from '../../../../src/base/sorted-keys.js';
-import { KeyValue } from '../../../../src/protocol/proto/gen/mvccpb/kv.js';
-import { LeaseClocks } from '../../../../src/tools/decoding/lease-clocks.js';
-import type { RunningSource } from '../../../../src/tools/sources/abilities.js';
-import type { TimesRequest } from '../../../../src/tools/sources/source.js';
-import { Chronology } from '../../../../src/tools/sources/time/chronology.js';
-import { sampledRenewals } from '../../../../src/tools/sources/time/lease-renewals.js';
-import { scaledSeeds } from '../../../support/scale.js';
-import { seededRandom } from '../../../support/seeded-random.js';
+import { keyText } from '../../../src/base/bytes.js';
+import { boundsOf, isWithin } from '../../../src/base/range-bounds.js';
+import { firstIndex } from '../../../src/base/sorted-keys.js';
+import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
+import { LeaseClocks } from '../../../src/tools/decoding/lease-clocks.js';
+import type { RunningSource } from '../../../src/tools/sources/abilities.js';
+import type { TimesRequest } from '../../../src/tools/sources/source.js';
+import { Chronology } from '../../../src/tools/sources/time/chronology.js';
+import { sampledRenewals } from '../../../src/tools/sources/lease-renewals.js';
+import { scaledSeeds } from '../../support/scale.js';
+import { seededRandom } from '../../support/seeded-random.js';
 
 const DIRECTORY = '/registry/leases/';
 const NAMES = ['kube-system/scheduler', 'kube-node-lease/a', 'kube-node-lease/b', 'z/operator'];
