@@ -2,12 +2,13 @@
  * Tells which certificates the other side of a connection has sent. Node.js has two functions for
  * this, and neither will do. `getPeerX509Certificate` never frees the certificates after the first.
  * `getPeerCertificate(true)` follows one line of issuers: it drops other certificates, such as a
- * cross-signed one, and adds trusted ones. So the chain is read from the bytes of the handshake.
+ * cross-signed one, and adds trusted ones. So the chain is read from the bytes of the handshake,
+ * unless the release of Node.js has fixed the leak.
  */
 
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { CAN_WATCH_TLS_INPUT, watchTlsInput } from '../../base/platform/network/tls-input.js';
+import { LEAKS_PEER_CHAINS, watchTlsInput } from '../../base/platform/network/tls-input.js';
 import { certificatesIn } from './handshake-messages.js';
 import { recordKeys } from './record-keys.js';
 
@@ -20,7 +21,7 @@ const MAX_PRESENTED = 100;
  * OpenSSL's SSL_OP_NO_RX_CERTIFICATE_COMPRESSION, for the `secureOptions` of a recorded connection.
  * Go does not ask for compressed certificates either.
  */
-export const UNCOMPRESSED_CERTIFICATES: number = CAN_WATCH_TLS_INPUT ? 2 ** 34 : 0;
+export const UNCOMPRESSED_CERTIFICATES: number = LEAKS_PEER_CHAINS ? 2 ** 34 : 0;
 
 /** A property, not a WeakMap, because node:http2 hands out proxies in place of a socket. */
 const PRESENTED = Symbol('presented certificates');
@@ -33,7 +34,7 @@ type Recorded = TLSSocket & { [PRESENTED]?: () => readonly Buffer[] };
  * @param raw the socket below, if it may have received bytes before TLS took it over
  */
 export function recordHandshake(socket: Recorded, peer: 'server' | 'client', raw?: Socket): void {
-  if (!CAN_WATCH_TLS_INPUT || socket.destroyed) return;
+  if (!LEAKS_PEER_CHAINS || socket.destroyed) return;
   let input: Buffer = raw?.read() ?? Buffer.alloc(0);
   if (input.length > 0) raw?.unshift(input);
   watchTlsInput(socket, (bytes) => {
@@ -65,7 +66,7 @@ export function presentedCertificates(socket: Recorded): readonly Buffer[] {
   return socket[PRESENTED]();
 }
 
-/** For other runtimes, and for a connection whose handshake another thread has made. */
+/** For runtimes without the leak, and for a connection whose handshake another thread has made. */
 function askRuntime(socket: TLSSocket): () => readonly Buffer[] {
   const found: Buffer[] = [];
   let next = socket.getPeerX509Certificate();

@@ -25,8 +25,13 @@ interface TlsHandle {
   receive(bytes: Buffer): void;
 }
 
-/** Whether {@link watchTlsInput} works in this runtime. */
-export const CAN_WATCH_TLS_INPUT: boolean = IS_NODE;
+const [MAJOR = 0, MINOR = 0] = process.versions.node.split('.').map(Number);
+
+/**
+ * Whether the runtime's `getPeerX509Certificate` may leak. Node.js 26.10 is known not to. Later releases
+ * therefore need none of the internals in this file, and are free to change them.
+ */
+export const LEAKS_PEER_CHAINS: boolean = IS_NODE && (MAJOR < 26 || (MAJOR === 26 && MINOR < 10));
 
 let HttpParser: ParserClass | undefined;
 
