@@ -5,6 +5,7 @@ import { BATCH_REVISIONS } from '../../client/feed/watch-cost.js';
 import type { Event } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { PastAccess } from './past-access.js';
 import { type Sample, sampleOf } from './read-cost.js';
+import { unsharedRange } from './unshared-range.js';
 
 /** A watch begins with a revision that is known already, which may take one place in the batch. */
 const NEW_REVISIONS = BATCH_REVISIONS - 1;
@@ -56,8 +57,11 @@ export class PacedWatch {
     const restMillis = this.#restsUntil - clock.monotonicMillis();
     if (restMillis > 0) await pause(restMillis, { clock, signal });
     signal.throwIfAborted();
-    const planned = windowsOf(from, to, last);
-    const results = await Promise.allSettled(planned.map((each) => this.#read(range, each)));
+    // Behind a proxy, several watches of a range that they share would lose events.
+    const planned = windowsOf(from, to, unsharedRange(range) && last);
+    const results = await Promise.allSettled(
+      planned.map((each) => this.#read(unsharedRange(range) ?? range, each)),
+    );
     const windows: Window[] = [];
     for (const [at, result] of results.entries()) {
       if (result.status === 'rejected' && at === 0) throw result.reason;

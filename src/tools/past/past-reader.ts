@@ -8,7 +8,7 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { hasRoom } from '../../base/platform/files/room.js';
 import { isRefusedCall, RollbackError } from '../../client/errors.js';
 import { PastEvents } from '../../client/feed/past-events.js';
-import { isRecent } from '../../client/feed/watch-cost.js';
+import { BATCH_REVISIONS, isRecent } from '../../client/feed/watch-cost.js';
 import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
 import { Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { isDatabaseDamage } from '../../storage/offline/database.js';
@@ -18,6 +18,7 @@ import { isOpen, KeyVersions, missingVersions } from './key-versions.js';
 import { PacedWatch, type Round } from './paced-watch.js';
 import { hasPut, lastFinalPut, type PastAccess, type PastRequest, readKey } from './past-access.js';
 import { ReadCost } from './read-cost.js';
+import { unsharedRange } from './unshared-range.js';
 
 /** Limits of the versions of one key that are fetched by point reads, and kept in memory. */
 const MAX_VERSIONS = 2000;
@@ -66,7 +67,11 @@ export class PastReader {
     const key = isRecent(request) ? undefined : await this.#singleKey(request);
     if (key !== undefined) return yield* laterVersions(key);
     const cost = isRecent(request) ? undefined : await this.#cost(current);
-    if (cost === undefined) return yield* new PastEvents(this.#access, range, from, to);
+    if (cost === undefined) {
+      const isOneBatch = to - from + 1 < BATCH_REVISIONS;
+      const watched = (isOneBatch ? undefined : unsharedRange(range)) ?? range;
+      return yield* new PastEvents(this.#access, watched, from, to);
+    }
     let lastPut = lastFinalPut(earlier);
     for await (const batches of this.#steps(request, cost)) {
       // The steps are separate calls, between which the cluster may have been restored.
@@ -124,7 +129,8 @@ export class PastReader {
   ): AsyncGenerator<AsyncIterable<Event[]> | Iterable<Event[]>> {
     const { range, to } = request;
     let round: Round | undefined;
-    for (let { from } = request; from <= to; ) {
+    // Revision 1 is the empty store.
+    for (let from = Math.max(2, request.from); from <= to; ) {
       const rest = { ...request, from };
       const share = round ? round.changedRevisions / round.revisions : cost.shareOf(range);
       const isCheap = isRecent(rest) || cost.allowsWatch(rest, share, this.#spent);
@@ -188,7 +194,8 @@ export class PastReader {
     await this.#fetching;
     const copy = await this.#copyWith(request.from);
     // The member has lagged or compacted, or a proxy shows only a part of its keys under other names.
-    if (copy === undefined) this.#noteObstacle('the snapshot does not have these revisions');
+    if (copy === undefined)
+      this.#noteObstacle('the snapshot lacks these revisions, or has other keys');
     return copy;
   }
 
@@ -259,10 +266,12 @@ async function* laterVersions(key: KeyVersions): AsyncGenerator<Event[]> {
 function obstacleOf(error: unknown): string {
   if (error instanceof RpcError && error.code === GrpcCode.Unimplemented)
     return 'the server offers no snapshot';
-  if (isRefusedCall(error)) return 'only a user with the role root may take a snapshot';
+  // Before 3.6, etcd passes on the words of its store of users.
+  if (isRefusedCall(error) || errorMessage(error) === 'auth: permission denied')
+    return 'only a user with the role root may take a snapshot';
   if (isNoRoom(error)) return 'TMPDIR has no room for a snapshot';
+  if (isSystemError(error)) return `no snapshot can be saved in TMPDIR (${errorMessage(error)})`;
   const isOfCall = error instanceof RpcError && error.code !== GrpcCode.Canceled;
-  const isOfFile = error instanceof SnapshotSaveError || isSystemError(error);
-  if (!isOfCall && !isOfFile && !isDatabaseDamage(error)) throw error;
-  return `no snapshot could be saved in TMPDIR (${errorMessage(error)})`;
+  if (!isOfCall && !(error instanceof SnapshotSaveError) && !isDatabaseDamage(error)) throw error;
+  return `the snapshot has failed (${errorMessage(error)})`;
 }

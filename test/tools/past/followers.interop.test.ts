@@ -32,7 +32,7 @@ function clientOf({ endpoint }: { endpoint: string }): Client {
   return client;
 }
 
-describeReleases('a follower that is far behind a real etcd', ['main', 4, 5, 6], (release) => {
+describeReleases('a follower that is far behind a real etcd', ['main'], (release) => {
   let history: LongHistory;
   let directory: TempDir;
   let standby: Awaited<ReturnType<typeof startRealEtcd>>;

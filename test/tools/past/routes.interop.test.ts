@@ -1,21 +1,24 @@
+import { spawn } from 'node:child_process';
 import { readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
-import type { Client } from '../../../src/client/client.js';
+import { Client } from '../../../src/client/client.js';
 import { operation } from '../../../src/client/transactions.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import { keyHistory } from '../../../src/tools/sources/key-history.js';
-import { prefixRange } from '../../../src/tools/sources/source.js';
+import { prefixRange, type SourceRange } from '../../../src/tools/sources/source.js';
 import { describeReleases } from '../../support/describe-releases.js';
 import { allocatedBytes } from '../../support/etcd-allocations.js';
+import { freePort } from '../../support/loopback.js';
 import { PATIENCE_MILLIS, PATIENT_FLAGS } from '../../support/patience.js';
 import { runLine } from '../../support/run-command.js';
 import { SEED } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir, useOwnTmpdir } from '../../support/temp-dir.js';
 import { startUi } from '../../support/ui.js';
+import { until } from '../../support/until.js';
 import { type LongHistory, lineOf, startLongHistory } from './long-history.js';
 
 const FROM_SNAPSHOT = /^Reading [\d,]+ revisions from a snapshot \(.* MB\), because a watch/;
@@ -27,7 +30,26 @@ function withoutRoom(): void {
   onTestFinished(() => spy.mockRestore());
 }
 
-describeReleases('the long past of a real etcd', ['main', 4, 5, 6], (release) => {
+function sourceOf(client: Client) {
+  const notices: string[] = [];
+  const source = new ClusterSource({
+    client,
+    name: '',
+    scope: APP,
+    callOptions: () => ({ timeoutMillis: PATIENCE_MILLIS }),
+    onNotice: (line) => notices.push(line),
+  });
+  onTestFinished(() => source.close());
+  const read = async (range: SourceRange, from = 0, to?: number): Promise<string[]> => {
+    const lines: string[] = [];
+    for await (const changes of source.changes({ range, from, to }))
+      lines.push(...changes.map(({ isDelete, keyValue }) => lineOf(isDelete, keyValue)));
+    return lines;
+  };
+  return { source, notices, read };
+}
+
+describeReleases('the long past of a real etcd', ['main', 6, 4, 5], (release) => {
   let history: LongHistory;
   let [compacted, current, databaseBytes] = [0, 0, 0];
 
@@ -42,25 +64,6 @@ describeReleases('the long past of a real etcd', ['main', 4, 5, 6], (release) =>
   afterAll(() => history?.stop());
   beforeEach(useOwnTmpdir);
 
-  function sourceOf(client: Client) {
-    const notices: string[] = [];
-    const source = new ClusterSource({
-      client,
-      name: '',
-      scope: APP,
-      callOptions: () => ({ timeoutMillis: PATIENCE_MILLIS }),
-      onNotice: (line) => notices.push(line),
-    });
-    onTestFinished(() => source.close());
-    const read = async (range = APP, from = compacted + 1, to = current): Promise<string[]> => {
-      const lines: string[] = [];
-      for await (const changes of source.changes({ range, from, to }))
-        lines.push(...changes.map(({ isDelete, keyValue }) => lineOf(isDelete, keyValue)));
-      return lines;
-    };
-    return { source, notices, read };
-  }
-
   async function run(user: string, ...argv: string[]) {
     const connection = [`--endpoints=${history.etcd.endpoint}`, `--user=${user}:secret`];
     const result = await runLine('etcdkit', [...argv, ...connection, ...PATIENT_FLAGS]);
@@ -70,7 +73,7 @@ describeReleases('the long past of a real etcd', ['main', 4, 5, 6], (release) =>
 
   it('comes from one private snapshot, which is gone afterwards', async () => {
     const { source, notices, read } = sourceOf(history.root);
-    expect(await read()).toEqual(history.expected('/app/', compacted + 1, current));
+    expect(await read(APP)).toEqual(history.expected('/app/', compacted + 1, current));
     const random = seededRandom(SEED);
     for (let count = 0; count < 10; count++) {
       const from = compacted + 1 + random.integer(current - compacted);
@@ -88,7 +91,7 @@ describeReleases('the long past of a real etcd', ['main', 4, 5, 6], (release) =>
 
   it('comes from a paced watch for a user who may read only a prefix, after a warning', async () => {
     const { notices, read } = sourceOf(history.reader);
-    expect(await read()).toEqual(history.expected('/app/', compacted + 1, current));
+    expect(await read(APP)).toEqual(history.expected('/app/', compacted + 1, current));
     expect(notices).toEqual([expect.stringMatching(/^Warning: .* with a watch.* the role root/)]);
     expect(readdirSync(tmpdir())).toEqual([]);
   });
@@ -223,5 +226,37 @@ describeReleases('the long past of a real etcd', ['main', 4, 5, 6], (release) =>
     for (const { isDelete, keyValue, previous } of changes)
       if (!isDelete) expect(previous?.version ?? 0).toBe(keyValue.version - 1);
     await expect(ofReader.next()).rejects.toThrow('compacted');
+  });
+});
+
+describeReleases("the long past behind etcd's gRPC proxy", [6], (release) => {
+  it('is whole for readers that start one after another, also without a compaction', async () => {
+    useOwnTmpdir();
+    const history = await startLongHistory(release, SEED);
+    onTestFinished(() => history.stop());
+    const current = await history.churn(12_000);
+    const endpoint = `127.0.0.1:${await freePort()}`;
+    const flags = [`--endpoints=${history.etcd.endpoint}`, `--data-dir=${await tempDir()}`];
+    const addresses = [`--listen-addr=${endpoint}`, `--advertise-client-url=${endpoint}`];
+    const proxy = spawn(release.etcd, ['grpc-proxy', 'start', ...flags, ...addresses], {
+      stdio: 'ignore',
+    });
+    onTestFinished(() => void proxy.kill('SIGKILL'));
+    const client = new Client({ endpoints: [endpoint], dialTimeoutMillis: PATIENCE_MILLIS });
+    onTestFinished(() => client.close());
+    await until('the proxy serves', () => client.get('x').then(() => true));
+
+    const first = sourceOf(client);
+    expect(await first.read(APP, 1, current)).toEqual(history.expected('/app/', 1, current));
+    expect(first.notices).toEqual([expect.stringMatching(FROM_SNAPSHOT)]);
+
+    withoutRoom();
+    const live = client.watch.watch(APP);
+    await live.established;
+    const starts = [2, 3000, current - 2500];
+    const reads = starts.map((from) => sourceOf(client).read(APP, from, current));
+    expect(await Promise.all(reads)).toEqual(
+      starts.map((from) => history.expected('/app/', from, current)),
+    );
   });
 });
