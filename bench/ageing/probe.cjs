@@ -52,5 +52,7 @@ if (isMainThread && process.channel !== undefined) {
       process.send(await { bytes, objects }[question]());
     });
   });
+  // A test worker that is killed cannot stop its programs.
+  process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
   process.channel.unref();
 }
