@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { errorMessage } from '../../src/base/errors.js';
 import type { Random } from '../../src/base/platform/random/random.js';
 import type { Client, ClientOptions } from '../../src/client/client.js';
+import { PATIENCE_MILLIS } from '../../test/support/patience.js';
 import { seededRandom } from '../../test/support/seeded-random.js';
 import { until } from '../../test/support/until.js';
 import type { Role } from './aged-process.js';
@@ -138,7 +139,7 @@ export class AgeingLoad {
     if (page === undefined) return;
     for (const path of paths) {
       await this.#count(`ui: ${path}`, async () => {
-        const signal = AbortSignal.timeout(this.#patienceMillis);
+        const signal = AbortSignal.timeout(PATIENCE_MILLIS);
         const response = await fetch(`${page}api/${path}`, { signal });
         const body = await response.text();
         if (!response.ok) throw new Error(body);
