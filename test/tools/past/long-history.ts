@@ -10,7 +10,7 @@ import { until } from '../../support/until.js';
 
 const AT_ONCE = 100;
 /** The generated history takes this long by the clocks of its Leases, and ends now. */
-export const HISTORY_MILLIS = 600_000;
+const HISTORY_MILLIS = 600_000;
 
 export function lineOf(isDelete: boolean, kv: KeyValue): string {
   const { modRevision, key, createRevision, version, lease, value } = kv;
