@@ -3,9 +3,9 @@
  * from what the disks hold at each step, with each part of them being the slowest in turn.
  */
 
-import { silentLogger } from '../../src/base/logger.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { silentLogger } from '../../src/base/logger.js';
 import type { LocalMember } from '../../src/member/local-member.js';
 import { CompactionRequest, PutRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { snapshotFileName } from '../../src/storage/snap/snapshot-file.js';

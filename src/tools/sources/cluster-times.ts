@@ -9,9 +9,9 @@ import { TIMES_METHODS } from '../../protocol/proto/times-methods.js';
 import { decodeSpans } from '../../storage/revision-times.js';
 import { LeaseClocks } from '../decoding/lease-clocks.js';
 import { SeveralRegistriesError } from '../decoding/object-selector.js';
+import { sampledRenewals } from './lease-renewals.js';
 import { findRegistryPrefix } from './selected-objects.js';
 import { type KeySource, prefixRange, type SourceRevisions, type TimesRequest } from './source.js';
-import { sampledRenewals } from './lease-renewals.js';
 
 interface ClusterAccess {
   readonly client: Client;

@@ -5,9 +5,9 @@ import { firstIndex } from '../../../src/base/sorted-keys.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { LeaseClocks } from '../../../src/tools/decoding/lease-clocks.js';
 import type { RunningSource } from '../../../src/tools/sources/abilities.js';
+import { sampledRenewals } from '../../../src/tools/sources/lease-renewals.js';
 import type { TimesRequest } from '../../../src/tools/sources/source.js';
 import { Chronology } from '../../../src/tools/sources/time/chronology.js';
-import { sampledRenewals } from '../../../src/tools/sources/lease-renewals.js';
 import { scaledSeeds } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 

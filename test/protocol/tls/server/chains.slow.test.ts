@@ -20,9 +20,7 @@ it('closed connections leave no certificates in memory', async () => {
   // A young generation of a fixed size does not grow in the middle of the measurement.
   const flags = ['--expose-gc', '--max-semi-space-size=1'];
   const argv = [...flags, program.path, await tempDir(), String(MAX_GROWTH_BYTES)];
-  const growth: Record<string, number> = JSON.parse(
-    (await execa(process.execPath, argv)).stdout,
-  );
+  const growth: Record<string, number> = JSON.parse((await execa(process.execPath, argv)).stdout);
   expect(Object.keys(growth)).toContain('refused by the server');
   expect(Object.entries(growth).filter(([, bytes]) => !(bytes < MAX_GROWTH_BYTES))).toEqual([]);
 });
