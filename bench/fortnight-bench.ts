@@ -2,11 +2,11 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { readInventory } from '../src/tools/backup/inventory.js';
-import { backupOf } from '../src/tools/backup/manifest.js';
 import { parseSegment } from '../src/tools/backup/segments/segment.js';
 import { indexedFile } from '../src/tools/backup/segments/segment-index.js';
-import type { StoredFile } from '../src/tools/backup/store.js';
-import { openStore } from '../src/tools/backup/stores/open-store.js';
+import { backupOf } from '../src/tools/stores/file-names.js';
+import { openStore } from '../src/tools/stores/open-store.js';
+import type { StoredFile } from '../src/tools/stores/store.js';
 import type { BenchParts } from './parts.js';
 import {
   figure,

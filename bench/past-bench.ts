@@ -1,7 +1,7 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { readInventory } from '../src/tools/backup/inventory.js';
-import { openStore } from '../src/tools/backup/stores/open-store.js';
+import { openStore } from '../src/tools/stores/open-store.js';
 import { measureFortnight } from './fortnight-bench.js';
 import type { BenchParts } from './parts.js';
 import {

@@ -7,15 +7,16 @@ import { type StreamedBucket, streamBboltFile } from '../src/storage/bbolt/strea
 import { encodeRevisionKey } from '../src/storage/mvcc/revision-key.js';
 import { appendHash } from '../src/storage/snap/snapshot-checksum.js';
 import { writeManifest } from '../src/tools/backup/catalog.js';
-import type { EncryptionKeys } from '../src/tools/backup/encryption/encryption-keys.js';
 import { readInventory } from '../src/tools/backup/inventory.js';
-import { backupName, type Manifest, snapshotFile } from '../src/tools/backup/manifest.js';
+import type { Manifest } from '../src/tools/backup/manifest.js';
 import { OpenSegment } from '../src/tools/backup/segments/open-segment.js';
 import { type Position, segmentFile } from '../src/tools/backup/segments/segment.js';
 import { SegmentWriter } from '../src/tools/backup/segments/segment-writer.js';
 import { packed } from '../src/tools/backup/snapshot-stream.js';
-import type { BackupStore } from '../src/tools/backup/store.js';
+import type { EncryptionKeys } from '../src/tools/encryption/encryption-keys.js';
 import { openDatabase } from '../src/tools/files/database/database.js';
+import { backupName, snapshotFile } from '../src/tools/stores/file-names.js';
+import type { BackupStore } from '../src/tools/stores/store.js';
 
 const DAY_MILLIS = 86_400_000;
 const STORED_MILLIS = 2 * DAY_MILLIS;

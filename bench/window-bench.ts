@@ -13,7 +13,7 @@ import { readInventory } from '../src/tools/backup/inventory.js';
 import type { Chain } from '../src/tools/backup/segments/chain.js';
 import { OpenSegment } from '../src/tools/backup/segments/open-segment.js';
 import { SegmentWriter } from '../src/tools/backup/segments/segment-writer.js';
-import { DirectoryStore } from '../src/tools/backup/stores/directory-store.js';
+import { DirectoryStore } from '../src/tools/stores/directory-store.js';
 import { fillSettings } from './gigabyte.js';
 import type { BenchParts } from './parts.js';
 import { type Figure, medianOf, plainFigure, type Target } from './results.js';

@@ -141,7 +141,7 @@ async function buildSingleFiles() {
   }
   // The packages of Amazon's SDK take 110 MB, and their later releases will not run on every
   // Node.js that etcdkit supports. Only of ES modules can the unused parts be left out.
-  const input = { 'aws-sdk': 'src/tools/backup/s3/aws-packages.ts' };
+  const input = { 'aws-sdk': 'src/tools/stores/s3/aws-packages.ts' };
   await bundle({ input, resolve: { mainFields: ['module', 'main'] } }, COMPACT);
 }
 

@@ -29,12 +29,14 @@ const TOOLS = {
   wal: ['storage/offline/log-reader.ts', 'tools/replay/outcomes/member-log.ts'],
   decoding: ['tools/decoding/selection-scan.ts', 'cli/output/record-printer.ts'],
   stores: [
+    'tools/stores/open-store.ts',
+    'tools/stores/no-backups.ts',
     'tools/backup/stores',
     'tools/backup/inventory.ts',
     'tools/backup/backup-error.ts',
     'tools/backup/metrics/outcome-recorder.ts',
   ],
-  storage: ['tools/backup/restore/data-directories.ts'],
+  storage: ['tools/files/snapshot-restore/data-directories.ts'],
   reading: [
     'tools/read/read.ts',
     'tools/sources/cluster-source.ts',

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '../../src/client/client.js';
 import { readInventory } from '../../src/tools/backup/inventory.js';
-import { openStore } from '../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../src/tools/stores/open-store.js';
 import type { BenchParts } from '../parts.js';
 import { requireAnswer } from '../past-steps.js';
 import { runTool } from '../tool-process.js';

@@ -16,8 +16,8 @@ import { Cluster, type ClusterRequest } from '../testing/cluster.js';
 import { serveFaults } from '../testing/fault-server.js';
 import { type KeptRun, keepRunIn } from '../testing/kept-run.js';
 import { PLACEHOLDER_LIST, ProgramEnvironment } from '../testing/program-environment.js';
-import { restoreError } from '../tools/backup/restore/data-directories.js';
 import { alarmWarnings, storedAlarms } from '../tools/files/database/stored-alarms.js';
+import { restoreError } from '../tools/files/snapshot-restore/data-directories.js';
 import { withSource } from '../tools/sources/open/open-source.js';
 import { requireNoBackups } from '../tools/sources/open/source-kind.js';
 

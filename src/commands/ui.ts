@@ -6,6 +6,7 @@ import { errorMessage } from '../base/errors.js';
 import { valueFlag } from '../base/flags/declaration.js';
 import { prefixRange } from '../base/key-range.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
+import { isLatest } from '../base/recovery-target.js';
 import { shownText } from '../base/shown-key.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { contextBackups } from '../cli/doctor/context-backups.js';
@@ -35,7 +36,6 @@ import { fromFile, inCluster, type TakeBackCommands } from '../cli/ui/take-back.
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { connectionFlags } from '../cli/write/undo-command.js';
 import { GrpcCode, isEtcdError, RpcError } from '../protocol/proto/errors.js';
-import { isLatest } from '../tools/backup/recovery-target.js';
 import { examine } from '../tools/doctor/collect/examine.js';
 import { examineDirectory } from '../tools/doctor/collect/examine-directory.js';
 import type { TimeRange } from '../tools/doctor/slowness-facts.js';

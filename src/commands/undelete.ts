@@ -1,4 +1,5 @@
 import type { Flags } from '../base/flags/declaration.js';
+import { isLatest } from '../base/recovery-target.js';
 import { badArguments } from '../cli/exit.js';
 import { EMPTY_HINT } from '../cli/frame/args/empty-values.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
@@ -18,7 +19,6 @@ import {
   undeleteRange,
 } from '../cli/write/undelete-arguments.js';
 import { writeTarget } from '../cli/write/write-target.js';
-import { isLatest } from '../tools/backup/recovery-target.js';
 import { withOtherBackupHint } from '../tools/backup/restore/restore-advice.js';
 import { isJoined } from '../tools/sources/abilities.js';
 import { NoChangeError } from '../tools/sources/gaps.js';

@@ -1,4 +1,4 @@
-import type { FileHandle } from '../base/platform/files/fs.js';
+import type { FileHandle, Fs } from '../base/platform/files/fs.js';
 
 /** Number of bytes that are read at once. */
 const CHUNK_BYTES = 1024 * 1024;
@@ -14,5 +14,24 @@ export async function* fileChunks(file: FileHandle, end: number): AsyncGenerator
     next = at < end ? file.read(at, Math.min(CHUNK_BYTES, end - at)) : next;
     next.catch(() => {});
     yield chunk;
+  }
+}
+
+export async function* chunksOfFile(
+  fs: Fs,
+  path: string,
+  report?: (done: number, total: number) => void,
+): AsyncGenerator<Buffer> {
+  const file = await fs.open(path, { read: true });
+  try {
+    const size = await file.size();
+    let done = 0;
+    for await (const chunk of fileChunks(file, size)) {
+      done += chunk.length;
+      report?.(done, size);
+      yield chunk;
+    }
+  } finally {
+    await file.close();
   }
 }

@@ -5,8 +5,8 @@ import BackupList from '../../src/commands/backup/list.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
-import { StoreError } from '../../src/tools/backup/store.js';
-import { DirectoryStore } from '../../src/tools/backup/stores/directory-store.js';
+import { DirectoryStore } from '../../src/tools/stores/directory-store.js';
+import { StoreError } from '../../src/tools/stores/store.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 

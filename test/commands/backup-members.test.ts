@@ -1,11 +1,11 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { MINUTE } from '../../src/base/period.js';
 import { Client } from '../../src/client/client.js';
 import BackupFollow from '../../src/commands/backup/follow.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import { startCluster } from '../../src/testing.js';
-import { MINUTE } from '../../src/tools/backup/period.js';
 import { PATIENT_COMMAND } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 import { stopCommands } from '../support/stop-commands.js';

@@ -6,7 +6,7 @@ import { Client } from '../../src/client/client.js';
 import BackupRestore from '../../src/commands/backup/restore.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
-import { restoreCluster } from '../../src/tools/backup/restore/data-directories.js';
+import { restoreCluster } from '../../src/tools/files/snapshot-restore/data-directories.js';
 import { withSource } from '../../src/tools/sources/open/open-source.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import BackupPrune from '../../src/commands/backup/prune.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
 import { readManifest, writeManifest } from '../../src/tools/backup/catalog.js';
-import { openStore } from '../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../src/tools/stores/open-store.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 import { Followers } from '../tools/backup/window/followers.js';

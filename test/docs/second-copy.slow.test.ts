@@ -3,7 +3,7 @@ import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { startEtcd } from '../../src/testing.js';
-import { remoteAdvice } from '../../src/tools/backup/stores/remote-advice.js';
+import { remoteAdvice } from '../../src/tools/stores/remote-advice.js';
 import { listed, restored } from '../commands/backup-scene.js';
 import { PATIENCE_MILLIS } from '../support/patience.js';
 import { refusingEndpoint } from '../support/refusing-endpoint.js';

@@ -21,6 +21,7 @@ const SERVER_PARTS = /^(protocol\/(tls\/server|grpc)|raft|member|server)/;
  */
 const SHARING_FOLDERS = [
   'src/tools/backup',
+  'src/tools/stores',
   'src/cli',
   'src/client',
   'src/tools/conformance',
@@ -155,7 +156,7 @@ describe('the source files', () => {
     const used = files
       .filter((file) => isBelow(file, ['src/server/']))
       .flatMap(({ imports }) => imports.map(({ target }) => target));
-    const forbidden = /^src\/tools\/(?!backup\/|past\/backlog\.ts)/;
+    const forbidden = /^src\/tools\/(?!(archives|stores|encryption|backup)\/|past\/backlog\.ts)/;
     expect(used.filter((target) => forbidden.test(target))).toEqual([]);
   });
 
@@ -241,6 +242,9 @@ describe('the source files', () => {
           'src/storage/',
           'src/tools/files/',
           'src/tools/wal/',
+          'src/tools/archives/',
+          'src/tools/stores/',
+          'src/tools/encryption/',
           'src/tools/backup/',
         ]),
       )

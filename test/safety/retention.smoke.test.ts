@@ -13,7 +13,7 @@ import { recordedWindow } from '../../src/tools/backup/retention/recovery-window
 import { judgeBackups } from '../../src/tools/backup/retention/retention.js';
 import { numbersToRecord } from '../../src/tools/backup/retention/timeline-numbers.js';
 import { memberSource } from '../../src/tools/backup/snapshot-source.js';
-import { openStore } from '../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../src/tools/stores/open-store.js';
 import { jsonLines, Site } from '../commands/timelines/site.js';
 import { stopCommands } from '../support/stop-commands.js';
 import { tempDir } from '../support/temp-dir.js';

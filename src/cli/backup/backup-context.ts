@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import type { Flags } from '../../base/flags/declaration.js';
-import { isBackupName } from '../../tools/backup/manifest.js';
 import { KUBEADM_MANIFESTS } from '../../tools/pods/node-layout.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
+import { isBackupName } from '../../tools/stores/file-names.js';
 import { badArguments } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 import type { Context } from '../frame/connection/contexts-file.js';

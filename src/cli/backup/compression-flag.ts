@@ -1,5 +1,5 @@
 import { valueFlag } from '../../base/flags/declaration.js';
-import { COMPRESSION_TYPE } from '../../tools/backup/compression/compression-kind.js';
+import { COMPRESSION_TYPE } from '../../tools/archives/compression-kind.js';
 
 /** Flag of the commands that make full backups. */
 export const COMPRESSION_FLAG = {

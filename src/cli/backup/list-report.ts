@@ -1,12 +1,11 @@
 import { humanizeBytes } from '../../base/go-format.js';
+import { isoText } from '../../base/period.js';
 import type { CatalogEntry } from '../../tools/backup/catalog.js';
 import { type Archive, archivesIn } from '../../tools/backup/included/archive-name.js';
 import { byBackup, clockWarning, type Inventory } from '../../tools/backup/inventory.js';
 import { keyText, type Manifest, problemOf } from '../../tools/backup/manifest.js';
-import { isoText } from '../../tools/backup/period.js';
 import type { Chain } from '../../tools/backup/segments/chain.js';
 import { changesOf } from '../../tools/backup/segments/stored-changes.js';
-import type { BackupStore } from '../../tools/backup/store.js';
 import { clustersWarning } from '../../tools/backup/timelines/clusters.js';
 import { alarmingChanges, changeText } from '../../tools/backup/timelines/history-change.js';
 import { looksReset } from '../../tools/backup/timelines/reset.js';
@@ -15,6 +14,7 @@ import {
   recordedBranch,
   type StoreTimeline,
 } from '../../tools/backup/timelines.js';
+import type { BackupStore } from '../../tools/stores/store.js';
 import { spansText } from './span-report.js';
 
 /* What `backup list` prints about the backups of a store: warnings, a table, or JSON. */

@@ -1,9 +1,9 @@
 import { join, posix, resolve } from 'node:path';
 import { counted } from '../../base/counted.js';
+import { isoText } from '../../base/period.js';
 import { shellWord } from '../../base/shell-word.js';
 import { shownText } from '../../base/shown-key.js';
 import type { AtRestKeys } from '../../tools/backup/included/at-rest-keys.js';
-import { isoText } from '../../tools/backup/period.js';
 import { staticPodFlag } from '../../tools/backup/restore/node-plan.js';
 import type { PodMember } from '../../tools/backup/restore/pod-member.js';
 import type { FilesOfNode } from '../../tools/backup/restore/stored-files.js';

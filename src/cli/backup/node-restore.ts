@@ -1,12 +1,11 @@
 import { resolve } from 'node:path';
+import { isoText } from '../../base/period.js';
 import { goErrorText } from '../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { shellWord } from '../../base/shell-word.js';
 import { shownText } from '../../base/shown-key.js';
-import type { DecryptionKeys } from '../../tools/backup/encryption/encryption-keys.js';
 import { nodeName } from '../../tools/backup/included/archive-name.js';
 import { untriedKeyNotes } from '../../tools/backup/included/at-rest-keys.js';
-import { isoText } from '../../tools/backup/period.js';
 import { outdatedMembersText } from '../../tools/backup/restore/known-members.js';
 import {
   memberStartedBy,
@@ -23,6 +22,7 @@ import {
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
 import { restoreFiles } from '../../tools/backup/restore/restore-files.js';
 import { locationIn } from '../../tools/backup/stores/backup-location.js';
+import type { DecryptionKeys } from '../../tools/encryption/encryption-keys.js';
 import { hasMember } from '../../tools/files/snapshot-restore/restore-target.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';

@@ -1,7 +1,7 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
+import { isLatest } from '../../base/recovery-target.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { isLatest } from '../../tools/backup/recovery-target.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
 import { requireSound } from '../../tools/sources/completeness.js';
 import type { Source, SourceOptions } from '../../tools/sources/open/open-source.js';

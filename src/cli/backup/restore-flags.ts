@@ -1,8 +1,8 @@
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
-import { isBackupName } from '../../tools/backup/manifest.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
+import { isBackupName } from '../../tools/stores/file-names.js';
 import { badArguments } from '../exit.js';
 import { RESTORE_FLAGS } from '../files/member-flags.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';

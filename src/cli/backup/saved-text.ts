@@ -2,7 +2,7 @@ import { counted } from '../../base/counted.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import type { Archive } from '../../tools/backup/included/archive-name.js';
 import type { ImportFacts, Manifest } from '../../tools/backup/manifest.js';
-import type { BackupStore } from '../../tools/backup/store.js';
+import type { BackupStore } from '../../tools/stores/store.js';
 
 const DATE_SOURCES: Readonly<Record<ImportFacts['dated_by'], string>> = {
   flag: 'by --taken-at',

@@ -2,11 +2,11 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { modifiedMillisOf } from '../../base/platform/files/places.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { ToolError } from '../../base/tool-error.js';
-import { BackupKeyError } from '../../tools/backup/encryption/encryption-keys.js';
 import {
   type CheckedSnapshot,
   checkSnapshotFile,
 } from '../../tools/backup/making/snapshot-import.js';
+import { BackupKeyError } from '../../tools/encryption/encryption-keys.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import {
   openSource,

@@ -1,4 +1,4 @@
-import { isoText, lengthText, type Period, totalMillis } from '../../tools/backup/period.js';
+import { isoText, lengthText, type Period, totalMillis } from '../../base/period.js';
 import type { WindowCheck } from '../../tools/backup/restore/check-backups.js';
 import { gapText, keySpans, type Span } from '../../tools/backup/spans.js';
 

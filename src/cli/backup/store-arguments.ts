@@ -1,8 +1,8 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import { backupError } from '../../tools/backup/backup-error.js';
-import { isBackupName } from '../../tools/backup/manifest.js';
 import { locationIn, taggedLocation } from '../../tools/backup/stores/backup-location.js';
+import { isBackupName } from '../../tools/stores/file-names.js';
 import { badArguments } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 

@@ -1,6 +1,6 @@
 import { counted } from '../../base/counted.js';
 import { type PlainValue, plainObject } from '../../base/plain-value.js';
-import { isLatest } from '../../tools/backup/recovery-target.js';
+import { isLatest } from '../../base/recovery-target.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import type { HistoryBatch, HistorySummary } from '../../tools/read/history-question.js';
 import type { ReadResult } from '../../tools/read/read.js';

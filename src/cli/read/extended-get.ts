@@ -1,8 +1,8 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import type { FlagValues } from '../../base/flags/declaration.js';
+import { isLatest } from '../../base/recovery-target.js';
 import type { Client } from '../../client/client.js';
 import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { isLatest } from '../../tools/backup/recovery-target.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import { type RangeServer, rangeQuestion } from '../../tools/read/range-question.js';
 import { decodeOptions } from '../decoding/decode-flags.js';

@@ -7,10 +7,7 @@
 import type { FlagValues } from '../../base/flags/declaration.js';
 import { valueFlag } from '../../base/flags/declaration.js';
 import type { Fs } from '../../base/platform/files/fs.js';
-import type {
-  DecryptionKeys,
-  EncryptionKeys,
-} from '../../tools/backup/encryption/encryption-keys.js';
+import type { DecryptionKeys, EncryptionKeys } from '../../tools/encryption/encryption-keys.js';
 import { badArguments } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 
@@ -89,14 +86,14 @@ export function decryptionKeysOf(
   );
 }
 
-type KeyModule = typeof import('../../tools/backup/encryption/encryption-keys.js');
+type KeyModule = typeof import('../../tools/encryption/encryption-keys.js');
 
 /**
  * Loads the code for encryption keys and calls `read` with it. An invalid key is reported as a
  * wrong argument.
  */
 async function checked<T>(read: (keys: KeyModule, fs: Fs) => Promise<T>): Promise<T> {
-  const keys = await import('../../tools/backup/encryption/encryption-keys.js');
+  const keys = await import('../../tools/encryption/encryption-keys.js');
   // Loaded only here, because `get` imports this file for its flags, and must start quickly.
   const { nodeFs } = await import('../../base/platform/files/node-fs.js');
   try {

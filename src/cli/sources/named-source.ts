@@ -2,7 +2,7 @@
  * Turns a source that the user has named, and the flags for unpacking it, into a request for
  * `openSource`. Notices and progress of the opening go to the terminal.
  */
-import type { DecryptionKeys } from '../../tools/backup/encryption/encryption-keys.js';
+import type { DecryptionKeys } from '../../tools/encryption/encryption-keys.js';
 import type { SourceOptions, SourceRequest } from '../../tools/sources/open/open-source.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';

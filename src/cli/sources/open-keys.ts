@@ -6,7 +6,7 @@
 import { errorMessage } from '../../base/errors.js';
 import { shellWord } from '../../base/shell-word.js';
 import { diagnosesOf } from '../../client/errors.js';
-import type { DecryptionKeys } from '../../tools/backup/encryption/encryption-keys.js';
+import type { DecryptionKeys } from '../../tools/encryption/encryption-keys.js';
 import { type Question, type ReadResult, read } from '../../tools/read/read.js';
 import { Completeness } from '../../tools/sources/completeness.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';

@@ -18,11 +18,11 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
 import { ENCRYPTION_FLAGS } from '../../cli/sources/key-flags.js';
-import { compressionOf } from '../../tools/backup/compression/compression-kind.js';
+import { compressionOf } from '../../tools/archives/compression-kind.js';
 import { followBackups, requireAllRevisions } from '../../tools/backup/making/follow-backups.js';
 import { OutcomeRecorder } from '../../tools/backup/metrics/outcome-recorder.js';
 import type { FollowerEvent } from '../../tools/backup/segments/follower-options.js';
-import type { BackupStore } from '../../tools/backup/store.js';
+import type { BackupStore } from '../../tools/stores/store.js';
 
 const FLAGS = {
   to: valueFlag(

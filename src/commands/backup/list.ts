@@ -1,4 +1,5 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { parseLength } from '../../base/period.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { backupFailure } from '../../cli/backup/backup-failure.js';
 import {
@@ -16,10 +17,9 @@ import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { columns } from '../../cli/output/columns.js';
 import { table } from '../../cli/output/table-printer.js';
 import { type Inventory, readInventory } from '../../tools/backup/inventory.js';
-import { parseLength } from '../../tools/backup/period.js';
-import { noBackups } from '../../tools/backup/stores/no-backups.js';
-import { openStore } from '../../tools/backup/stores/open-store.js';
 import { windowProblems } from '../../tools/backup/window.js';
+import { noBackups } from '../../tools/stores/no-backups.js';
+import { openStore } from '../../tools/stores/open-store.js';
 
 const FLAGS = {
   spans: boolFlag('list only the ranges available for point-in-time recovery'),

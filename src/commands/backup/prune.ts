@@ -24,8 +24,8 @@ import type { Retention } from '../../tools/backup/retention/policy.js';
 import { type Pruned, type PruneSummary, pruneStore } from '../../tools/backup/retention/prune.js';
 import type { Selection } from '../../tools/backup/retention/retention.js';
 import { splitBackupName } from '../../tools/backup/stores/backup-location.js';
-import { noBackups } from '../../tools/backup/stores/no-backups.js';
-import { openStore } from '../../tools/backup/stores/open-store.js';
+import { noBackups } from '../../tools/stores/no-backups.js';
+import { openStore } from '../../tools/stores/open-store.js';
 
 /** In restic, `--tag a,b` selects fewer backups than `--tag a --tag b`, so it must not mean that. */
 const SINGLE_TAGS: ValueType<'strings'> = {

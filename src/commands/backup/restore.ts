@@ -37,8 +37,8 @@ import {
   type RestoreDestination,
   type RestoredData,
   restore,
+  revisionBumpFor,
 } from '../../tools/backup/restore/restore.js';
-import { revisionBumpFor } from '../../tools/backup/restore/revision-bump.js';
 import { hasMember } from '../../tools/files/snapshot-restore/restore-target.js';
 import {
   type Source,

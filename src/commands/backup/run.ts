@@ -27,10 +27,7 @@ import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
 import { ProgressLine } from '../../cli/frame/terminal/progress-line.js';
 import { progressDisplay, withProgress } from '../../cli/reading.js';
 import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/sources/key-flags.js';
-import {
-  type Compression,
-  compressionOf,
-} from '../../tools/backup/compression/compression-kind.js';
+import { type Compression, compressionOf } from '../../tools/archives/compression-kind.js';
 import { doubtFailure } from '../../tools/backup/doubt.js';
 import {
   type BackupEvent,
@@ -41,10 +38,10 @@ import { runOnSchedule, Schedule } from '../../tools/backup/making/schedule.js';
 import { recordOutcome } from '../../tools/backup/metrics/outcome-recorder.js';
 import type { Retention } from '../../tools/backup/retention/policy.js';
 import { packedSnapshot } from '../../tools/backup/snapshot-stream.js';
-import type { BackupStore } from '../../tools/backup/store.js';
-import { openStore } from '../../tools/backup/stores/open-store.js';
 import { validTags } from '../../tools/backup/tags.js';
 import { v2Warning } from '../../tools/backup/v2-keys.js';
+import { openStore } from '../../tools/stores/open-store.js';
+import type { BackupStore } from '../../tools/stores/store.js';
 
 const FLAGS = {
   to: valueFlag(

@@ -1,6 +1,8 @@
 import { counted } from '../../base/counted.js';
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { parseLength } from '../../base/period.js';
 import { isFile } from '../../base/platform/files/path-kinds.js';
+import { isLatest, type RecoveryTarget } from '../../base/recovery-target.js';
 import { ToolError } from '../../base/tool-error.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { drillInProcess } from '../../cli/backup/drill-member.js';
@@ -23,8 +25,6 @@ import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import type { Context } from '../../cli/frame/connection/contexts-file.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
-import { parseLength } from '../../tools/backup/period.js';
-import { isLatest, type RecoveryTarget } from '../../tools/backup/recovery-target.js';
 import {
   type BackupCheck,
   type CheckOptions,

@@ -2,12 +2,12 @@ import { errorMessage } from '../../base/errors.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
 import { doubtText } from '../../tools/backup/doubt.js';
-import { encryptionKeys } from '../../tools/backup/encryption/encryption-keys.js';
 import { type BackupEvent, makeBackup } from '../../tools/backup/making/make-backup.js';
 import { lastDrill, type Outcome } from '../../tools/backup/metrics/backup-metrics.js';
 import { parseRetention } from '../../tools/backup/retention/policy.js';
 import type { SnapshotSource } from '../../tools/backup/snapshot-source.js';
-import { openStore } from '../../tools/backup/stores/open-store.js';
+import { encryptionKeys } from '../../tools/encryption/encryption-keys.js';
+import { openStore } from '../../tools/stores/open-store.js';
 import type { BackupConfig } from '../config/backup-config.js';
 
 export interface DueBackup {

@@ -1,7 +1,4 @@
-import {
-  type Compression,
-  compressionOf,
-} from '../../tools/backup/compression/compression-kind.js';
+import { type Compression, compressionOf } from '../../tools/archives/compression-kind.js';
 import type { Settings } from './settings.js';
 
 /** Settings for the backups that the leader makes. etcd does not have this feature. */

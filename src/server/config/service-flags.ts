@@ -1,5 +1,5 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import { COMPRESSION_TYPE } from '../../tools/backup/compression/compression-kind.js';
+import { COMPRESSION_TYPE } from '../../tools/archives/compression-kind.js';
 import { remoteClusterFlags } from './remote-cluster-settings.js';
 import { GATES, LIST, ORIGINS, UNIQUE_LIST } from './value-types.js';
 

@@ -4,12 +4,12 @@ import { ToolError, type ToolErrorKind } from '../../base/tool-error.js';
 import { DatabaseChangedError, isDatabaseDamage } from '../../storage/offline/database.js';
 import { DatabaseRowError } from '../../storage/offline/row-error.js';
 import { SnapshotChecksumError } from '../../storage/snap/snapshot-checksum.js';
+import { BackupDamage } from '../archives/damage.js';
+import { UnpackRefusal } from '../archives/refusal.js';
+import { BackupKeyError } from '../encryption/encryption-keys.js';
 import { DatabaseNotFoundError } from '../files/database/database.js';
 import { SnapshotSaveError } from '../files/snapshots/snapshot-save.js';
-import { BackupDamage } from './damage.js';
-import { BackupKeyError } from './encryption/encryption-keys.js';
-import { StoreError, StoreLocationError } from './store.js';
-import { UnpackRefusal } from './unpacking/refusal.js';
+import { StoreError, StoreLocationError } from '../stores/store.js';
 
 /**
  * Turns the known errors of stores, encryption keys, files and databases into a {@link ToolError},

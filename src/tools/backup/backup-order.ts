@@ -1,5 +1,6 @@
-import { backupName, backupOf, type Manifest } from './manifest.js';
-import type { StoredFile } from './store.js';
+import { backupName, backupOf } from '../stores/file-names.js';
+import type { StoredFile } from '../stores/store.js';
+import type { Manifest } from './manifest.js';
 
 /*
  * Puts backups into the order in which they were really made. A backup is named after the time of

@@ -1,18 +1,6 @@
+import { mapInParallel } from '../../base/chunks.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import { backupNames, inOrderOfMaking } from './backup-order.js';
-import { mapInParallel } from './chunks.js';
-import {
-  backupName,
-  decodeManifest,
-  encodeManifest,
-  type Manifest,
-  ManifestError,
-  manifestFile,
-  problemOf,
-  snapshotFile,
-  snapshotFiles,
-} from './manifest.js';
-import { indexKey, isIndexed, readIndex, writeIndex } from './manifest-index.js';
+import { backupName, manifestFile, snapshotFile, snapshotFiles } from '../stores/file-names.js';
 import {
   type BackupStore,
   isFileRefusal,
@@ -21,7 +9,16 @@ import {
   type StoredFile,
   StoreError,
   writeStored,
-} from './store.js';
+} from '../stores/store.js';
+import { backupNames, inOrderOfMaking } from './backup-order.js';
+import {
+  decodeManifest,
+  encodeManifest,
+  type Manifest,
+  ManifestError,
+  problemOf,
+} from './manifest.js';
+import { indexKey, isIndexed, readIndex, writeIndex } from './manifest-index.js';
 
 /*
  * Reads and writes the manifests of a store. The *catalog* is the list of full backups, each with

@@ -1,7 +1,7 @@
 import { createHash, createHmac } from 'node:crypto';
 import { ByteBatch } from '../../base/byte-batch.js';
 import type { LeafPlaces } from '../../storage/bbolt/leaf.js';
-import type { EncryptionKeys } from './encryption/encryption-keys.js';
+import type { EncryptionKeys } from '../encryption/encryption-keys.js';
 
 /*
  * Finds out whether the data has changed since the previous backup. If it has not,

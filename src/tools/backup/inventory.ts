@@ -1,4 +1,5 @@
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { BackupStore, StoredFile } from '../stores/store.js';
 import { isInFuture } from './backup-order.js';
 import { type CatalogEntry, type CatalogOptions, readCatalog } from './catalog.js';
 import { doubtText, isDoubtful } from './doubt.js';
@@ -9,7 +10,6 @@ import { checkedFile, parseSegment, type Segment } from './segments/segment.js';
 import { indexedFile } from './segments/segment-index.js';
 import { KEY_SUFFIX, keyFiles } from './segments/segment-keys.js';
 import { type Span, spansOf } from './spans.js';
-import type { BackupStore, StoredFile } from './store.js';
 import {
   type BranchPoint,
   recordedBranch,

@@ -7,7 +7,7 @@ import {
   type StoredFile,
   unlessRefused,
   writeStored,
-} from './store.js';
+} from '../stores/store.js';
 
 /*
  * In a bucket, reading each manifest costs a request, so one hidden file holds a copy of all of

@@ -1,26 +1,19 @@
 import { createHash } from 'node:crypto';
 import { isError } from '../../base/errors.js';
 import type { LogPosition } from '../../base/history-match.js';
-import { COMPRESSIONS, type Compression } from './compression/compression-kind.js';
-import type { EncryptionKeys } from './encryption/encryption-keys.js';
+import { COMPRESSIONS } from '../archives/compression-kind.js';
+import type { EncryptionKeys } from '../encryption/encryption-keys.js';
+import { snapshotFiles } from '../stores/file-names.js';
 
 /*
- * The manifest of a full backup, and the names of the backup's files. A manifest is a JSON file
- * beside the snapshot. It is never encrypted, so backups can be listed, compared and pruned without
- * a key. Every later release must be able to read it.
+ * The manifest of a full backup is a JSON file beside the snapshot. It is never encrypted, so backups
+ * can be listed, compared and pruned without a key. Every later release must be able to read it.
  */
 
 /** Version of the manifest's format. A reader refuses any other version. */
 const FORMAT = 1;
 /** The encodings of backups that this version can read. */
 const ENCODINGS: readonly string[] = [...COMPRESSIONS, 'age'];
-const MANIFEST_SUFFIX = '.json';
-const SNAPSHOT_SUFFIXES: Readonly<Record<Compression, string>> = {
-  gzip: '.db.gz',
-  zstd: '.db.zst',
-};
-const ENCRYPTED_SUFFIX = '.age';
-const BACKUP_FILE = /^(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z)(\.json|\.db\.(?:gz|zst)(?:\.age)?)$/;
 
 /** What the last checks of a backup found. Times are ISO 8601 in UTC. */
 export interface Verification {
@@ -181,42 +174,6 @@ export class ManifestError extends Error {
     this.refusal = refusal;
     this.isMissing = isMissing;
   }
-}
-
-/** Returns the name of a backup that starts at this time. Names sort by time. */
-export function backupName(wallMillis: number): string {
-  return new Date(wallMillis).toISOString().replaceAll(':', '-');
-}
-
-export function manifestFile(name: string): string {
-  return name + MANIFEST_SUFFIX;
-}
-
-/** Returns the name of the file with the compressed snapshot. */
-export function snapshotFile(
-  name: string,
-  isEncrypted: boolean,
-  compression: Compression = 'gzip',
-): string {
-  return name + SNAPSHOT_SUFFIXES[compression] + (isEncrypted ? ENCRYPTED_SUFFIX : '');
-}
-
-/** Returns the possible names of the snapshot file. A backup uses one of them. */
-export function snapshotFiles(name: string): readonly string[] {
-  return COMPRESSIONS.flatMap((each) => [
-    snapshotFile(name, false, each),
-    snapshotFile(name, true, each),
-  ]);
-}
-
-/** Returns the name of the backup to which a file belongs; undefined for other files. */
-export function backupOf(file: string): string | undefined {
-  return BACKUP_FILE.exec(file)?.[1];
-}
-
-/** Whether a word has the form of a backup's name, as `backup list` prints it. */
-export function isBackupName(word: string): boolean {
-  return backupOf(manifestFile(word)) === word;
 }
 
 export function keyKindOf(keys: EncryptionKeys | undefined): Manifest['key_kind'] {

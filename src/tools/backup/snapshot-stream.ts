@@ -1,9 +1,9 @@
 import { SnapshotChecksum } from '../../storage/snap/snapshot-checksum.js';
+import { compressed } from '../archives/compression.js';
+import type { Compression } from '../archives/compression-kind.js';
+import { encrypted } from '../encryption/encryption.js';
+import type { EncryptionKeys } from '../encryption/encryption-keys.js';
 import { SnapshotSaveError } from '../files/snapshots/snapshot-save.js';
-import { compressed } from './compression/compression.js';
-import type { Compression } from './compression/compression-kind.js';
-import { encrypted } from './encryption/encryption.js';
-import type { EncryptionKeys } from './encryption/encryption-keys.js';
 import type { SnapshotSource } from './snapshot-source.js';
 
 /**

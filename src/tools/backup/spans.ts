@@ -1,7 +1,7 @@
+import { HOUR, type Period, totalMillis, without } from '../../base/period.js';
 import { isInFuture } from './backup-order.js';
 import { withoutDoubtful } from './doubt.js';
 import { keyText } from './manifest.js';
-import { HOUR, type Period, totalMillis, without } from './period.js';
 import { type Chain, completeMillis, firstRevisionOf, lastMillis } from './segments/chain.js';
 import { restorableChains, type StoreTimeline } from './timelines.js';
 

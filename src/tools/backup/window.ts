@@ -1,6 +1,6 @@
+import { DAY, isoText, lengthText } from '../../base/period.js';
 import { isInFuture } from './backup-order.js';
 import { hasLostEnd, type Inventory, lastDoubtWarning } from './inventory.js';
-import { DAY, isoText, lengthText } from './period.js';
 import type { Chain } from './segments/chain.js';
 import { gapText, type Span } from './spans.js';
 import { clustersOf } from './timelines/clusters.js';

@@ -1,12 +1,12 @@
 import { counted } from '../../base/counted.js';
 import { errorMessage } from '../../base/errors.js';
+import { isoText, lengthText } from '../../base/period.js';
 import { shownLocation } from '../../base/url-secrets.js';
 import { clockWarning, type Inventory, lastDoubtWarning } from '../backup/inventory.js';
 import { lastDrillOf, problemOf, type Verification } from '../backup/manifest.js';
-import { isoText, lengthText } from '../backup/period.js';
 import { inventoryWithin } from '../backup/stores/inventory-within.js';
-import { isUrl } from '../backup/stores/open-store.js';
 import { looksReset } from '../backup/timelines/reset.js';
+import { isUrl } from '../stores/open-store.js';
 import type { DrilledReset } from './facts.js';
 
 /*

@@ -6,7 +6,7 @@ import type { CallOptions } from '../../client/caller.js';
 import type { ClientOptions } from '../../client/client.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import { backupError } from '../backup/backup-error.js';
-import type { DecryptionKeys } from '../backup/encryption/encryption-keys.js';
+import type { DecryptionKeys } from '../encryption/encryption-keys.js';
 
 /*
  * What the files of this folder share: the options for reading backups, time limits, and the

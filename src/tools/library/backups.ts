@@ -5,14 +5,14 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import { isPlain, withTlsFiles } from '../../client/tls-files.js';
-import { COMPRESSIONS } from '../backup/compression/compression-kind.js';
+import { COMPRESSIONS } from '../archives/compression-kind.js';
 import { doubtFailure, doubtText } from '../backup/doubt.js';
-import { encryptionKeys } from '../backup/encryption/encryption-keys.js';
 import * as backups from '../backup/making/make-backup.js';
 import { checkBackups } from '../backup/restore/check-backups.js';
 import { chooseMember, type SnapshotSource } from '../backup/snapshot-source.js';
-import { openStore } from '../backup/stores/open-store.js';
 import { resetText } from '../backup/timelines/reset.js';
+import { encryptionKeys } from '../encryption/encryption-keys.js';
+import { openStore } from '../stores/open-store.js';
 import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js';
 
 /*

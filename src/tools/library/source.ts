@@ -1,9 +1,9 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { RecoveryTarget } from '../../base/recovery-target.js';
 import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import { withTlsFiles } from '../../client/tls-files.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import type { RecoveryTarget } from '../backup/recovery-target.js';
 import { read } from '../read/read.js';
 import type { Completeness } from '../sources/completeness.js';
 import { isEndpoint } from '../sources/endpoint-text.js';

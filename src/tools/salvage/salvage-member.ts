@@ -19,10 +19,10 @@ import { LogContents } from '../../member/replay/state/log-contents.js';
 import { walDirectoryOf } from '../../storage/offline/log-directory.js';
 import { mergeLogs } from '../../storage/offline/merged-log.js';
 import { appendHash } from '../../storage/snap/snapshot-checksum.js';
-import { restoreError } from '../backup/restore/data-directories.js';
-import { safeRevisionBump } from '../backup/restore/revision-bump.js';
 import { type AlarmName, storedAlarms } from '../files/database/stored-alarms.js';
+import { restoreError } from '../files/snapshot-restore/data-directories.js';
 import { RestoreTarget } from '../files/snapshot-restore/restore-target.js';
+import { safeRevisionBump } from '../files/snapshot-restore/revision-bump.js';
 import {
   type RestoredCluster,
   restoreSnapshot,

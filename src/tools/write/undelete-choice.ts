@@ -1,5 +1,5 @@
+import { isLatest } from '../../base/recovery-target.js';
 import { ToolError } from '../../base/tool-error.js';
-import { isLatest } from '../backup/recovery-target.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { lastUninstall } from '../kubernetes/objects/last-uninstall.js';

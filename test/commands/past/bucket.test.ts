@@ -4,7 +4,7 @@ import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { expect, it, onTestFinished } from 'vitest';
 import BackupFollow from '../../../src/commands/backup/follow.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
-import { openStore } from '../../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../../src/tools/stores/open-store.js';
 import { isolateFromAws, setVariables } from '../../support/aws-isolation.js';
 import { runCommand } from '../../support/run-command.js';
 import { hasS3Server, S3_KEYS, S3_READ_KEYS, startS3Server } from '../../support/s3-server.js';

@@ -6,7 +6,7 @@ import type { Random } from '../../../src/base/platform/random/random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { operation } from '../../../src/client/transactions.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
-import { openStore } from '../../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../../src/tools/stores/open-store.js';
 import { history, openSource } from '../../../src/tools.js';
 import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';

@@ -11,14 +11,14 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { DAY } from '../../../src/base/period.js';
 import { TreeReader } from '../../../src/base/platform/files/read-tree.js';
 import { IS_WINDOWS } from '../../../src/base/platform/system.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { ARCHIVE_LIMITS, storeArchive } from '../../../src/tools/backup/included/archive.js';
 import { Inclusion } from '../../../src/tools/backup/included/inclusion.js';
-import { DAY } from '../../../src/tools/backup/period.js';
-import { openStore } from '../../../src/tools/backup/stores/open-store.js';
 import { addControlPlane } from '../../../src/tools/pods/control-plane-files.js';
+import { openStore } from '../../../src/tools/stores/open-store.js';
 import { expectRefusal, run, succeed } from '../../safety/support.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { tempDir } from '../../support/temp-dir.js';

@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { IS_WINDOWS } from '../../../src/base/platform/system.js';
 import { snapshotFacts } from '../../../src/tools/backup/snapshot-facts.js';
-import { storedMembers } from '../../../src/tools/backup/stored-members.js';
+import { storedMembers } from '../../../src/tools/files/snapshot-restore/stored-members.js';
 import { expectRefusal, run, succeed } from '../../safety/support.js';
 import { WatchedDisk } from '../../safety/watched-disk.js';
 import { tempDir } from '../../support/temp-dir.js';

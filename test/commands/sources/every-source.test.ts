@@ -24,7 +24,7 @@ import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
 import SnapshotStatus from '../../../src/commands/snapshot/status.js';
 import Top from '../../../src/commands/top.js';
 import Undelete from '../../../src/commands/undelete.js';
-import { openStore } from '../../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../../src/tools/stores/open-store.js';
 import { runCommand } from '../../support/run-command.js';
 import { hasS3Server, S3_KEYS, type S3Server, startS3Server } from '../../support/s3-server.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';

@@ -6,7 +6,7 @@ import Diff from '../../../src/commands/diff.js';
 import History from '../../../src/commands/history.js';
 import Undelete from '../../../src/commands/undelete.js';
 import { writeManifest } from '../../../src/tools/backup/catalog.js';
-import { openStore } from '../../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../../src/tools/stores/open-store.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { readChains } from '../../tools/backup/support.js';

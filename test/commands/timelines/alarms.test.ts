@@ -3,8 +3,8 @@
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
+import { DAY } from '../../../src/base/period.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
-import { DAY } from '../../../src/tools/backup/period.js';
 import { jsonLines, Site } from './site.js';
 
 const WINDOW = 'backup verify STORE --window=36h';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { operation } from '../../../src/client/transactions.js';
 import { writeManifest } from '../../../src/tools/backup/catalog.js';
-import { openStore } from '../../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../../src/tools/stores/open-store.js';
 import { readChains } from '../../tools/backup/support.js';
 import { openPage } from '../past/page.js';
 import { startBackedUp } from '../sources/support.js';

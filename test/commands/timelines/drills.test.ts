@@ -2,7 +2,7 @@ import { readFile, rm } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
 import { writeManifest } from '../../../src/tools/backup/catalog.js';
 import { writeMark } from '../../../src/tools/backup/segments/marks.js';
-import { openStore } from '../../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../../src/tools/stores/open-store.js';
 import { readChains } from '../../tools/backup/support.js';
 import { jsonLines, Site } from './site.js';
 

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { writeManifest } from '../../../src/tools/backup/catalog.js';
-import { StoreError } from '../../../src/tools/backup/store.js';
-import { DirectoryStore } from '../../../src/tools/backup/stores/directory-store.js';
-import { openStore } from '../../../src/tools/backup/stores/open-store.js';
+import { DirectoryStore } from '../../../src/tools/stores/directory-store.js';
+import { openStore } from '../../../src/tools/stores/open-store.js';
+import { StoreError } from '../../../src/tools/stores/store.js';
 import { readChains } from '../../tools/backup/support.js';
 import { jsonLines, Site } from './site.js';
 

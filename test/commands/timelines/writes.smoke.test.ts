@@ -2,7 +2,7 @@ import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Permission_Type } from '../../../src/protocol/proto/gen/authpb/auth.js';
-import { DirectoryStore } from '../../../src/tools/backup/stores/directory-store.js';
+import { DirectoryStore } from '../../../src/tools/stores/directory-store.js';
 import { undoOf } from '../time/support.js';
 import { jsonLines, Site } from './site.js';
 

@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { mkdir, open, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { oneByOne, sha256Of } from '../../../src/base/chunks.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
-import { oneByOne, sha256Of } from '../../../src/tools/backup/chunks.js';
-import { archivedFiles } from '../../../src/tools/backup/unpacking/archive.js';
+import { archivedFiles } from '../../../src/tools/archives/archive.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 it.each(['gnu', 'pax'])(

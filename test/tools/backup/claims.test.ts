@@ -9,7 +9,7 @@ import { readCatalog } from '../../../src/tools/backup/catalog.js';
 import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
 import type { Manifest } from '../../../src/tools/backup/manifest.js';
 import { removeExpired } from '../../../src/tools/backup/retention/prune.js';
-import { DirectoryStore } from '../../../src/tools/backup/stores/directory-store.js';
+import { DirectoryStore } from '../../../src/tools/stores/directory-store.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { snapshotImage, sourceOf } from './support.js';
 

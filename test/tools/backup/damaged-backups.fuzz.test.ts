@@ -2,17 +2,18 @@ import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
+import { BackupDamage } from '../../../src/tools/archives/damage.js';
 import { readManifest } from '../../../src/tools/backup/catalog.js';
-import { BackupDamage } from '../../../src/tools/backup/damage.js';
+import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
+import { type Manifest, ManifestError } from '../../../src/tools/backup/manifest.js';
+import { verifyBackup } from '../../../src/tools/backup/restore/verify-backup.js';
 import {
   BackupKeyError,
   type DecryptionKeys,
   type EncryptionKeys,
-} from '../../../src/tools/backup/encryption/encryption-keys.js';
-import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
-import { type Manifest, ManifestError, manifestFile } from '../../../src/tools/backup/manifest.js';
-import { verifyBackup } from '../../../src/tools/backup/restore/verify-backup.js';
-import { DirectoryStore } from '../../../src/tools/backup/stores/directory-store.js';
+} from '../../../src/tools/encryption/encryption-keys.js';
+import { DirectoryStore } from '../../../src/tools/stores/directory-store.js';
+import { manifestFile } from '../../../src/tools/stores/file-names.js';
 import { putFile } from '../../storage/wal/support.js';
 import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';

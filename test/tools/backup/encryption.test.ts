@@ -1,14 +1,14 @@
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
-import { BackupDamage } from '../../../src/tools/backup/damage.js';
-import { CIPHER, chooseCipher } from '../../../src/tools/backup/encryption/chacha20-poly1305.js';
-import { decrypted, encrypted } from '../../../src/tools/backup/encryption/encryption.js';
+import { BackupDamage } from '../../../src/tools/archives/damage.js';
+import { CIPHER, chooseCipher } from '../../../src/tools/encryption/chacha20-poly1305.js';
+import { decrypted, encrypted } from '../../../src/tools/encryption/encryption.js';
 import {
   type DecryptionKeys,
   decryptionKeys,
   encryptionKeys,
-} from '../../../src/tools/backup/encryption/encryption-keys.js';
+} from '../../../src/tools/encryption/encryption-keys.js';
 import { putFile } from '../../storage/wal/support.js';
 
 const CONTENT = Buffer.alloc(300_000, 'some data ');

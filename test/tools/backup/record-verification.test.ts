@@ -2,12 +2,13 @@ import { expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { nodeRandom } from '../../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
+import { BackupDamage } from '../../../src/tools/archives/damage.js';
 import { readManifest } from '../../../src/tools/backup/catalog.js';
-import { BackupDamage, DrillFailure } from '../../../src/tools/backup/damage.js';
 import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
 import { problemOf } from '../../../src/tools/backup/manifest.js';
+import { DrillFailure } from '../../../src/tools/backup/restore/check-problem.js';
 import { recordVerification } from '../../../src/tools/backup/restore/verify-backup.js';
-import { DirectoryStore } from '../../../src/tools/backup/stores/directory-store.js';
+import { DirectoryStore } from '../../../src/tools/stores/directory-store.js';
 import { snapshotImage, sourceOf } from './support.js';
 
 it('keeps the problem that a drill found until a later drill passes', async () => {

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { CatalogEntry } from '../../../src/tools/backup/catalog.js';
-import { backupName, type Manifest, ManifestError } from '../../../src/tools/backup/manifest.js';
+import { type Manifest, ManifestError } from '../../../src/tools/backup/manifest.js';
 import { type KeepRule, parseKeepRules } from '../../../src/tools/backup/retention/policy.js';
+import { backupName } from '../../../src/tools/stores/file-names.js';
 import { expiredBackups } from './support.js';
 
 const MINUTE = 60 * 1000;

@@ -5,7 +5,7 @@ import { nodeRandom } from '../../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { readCatalog } from '../../../src/tools/backup/catalog.js';
 import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
-import { DirectoryStore } from '../../../src/tools/backup/stores/directory-store.js';
+import { DirectoryStore } from '../../../src/tools/stores/directory-store.js';
 import { SimulatedFs } from '../../support/simulated-fs.js';
 import { snapshotImage, sourceOf } from './support.js';
 

@@ -5,7 +5,7 @@ import type { KeepRule } from '../../../src/tools/backup/retention/policy.js';
 import { type Decision, judgeBackups } from '../../../src/tools/backup/retention/retention.js';
 import { type Chain, chainOf } from '../../../src/tools/backup/segments/chain.js';
 import type { SnapshotSource } from '../../../src/tools/backup/snapshot-source.js';
-import type { BackupStore } from '../../../src/tools/backup/store.js';
+import type { BackupStore } from '../../../src/tools/stores/store.js';
 import { bboltImage, keyRow } from '../files/support.js';
 
 /** Returns a snapshot with this number of keys, each with its own revision. */

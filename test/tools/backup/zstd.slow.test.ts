@@ -1,11 +1,11 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { compressed } from '../../../src/tools/backup/compression/compression.js';
-import { streamDecompressor } from '../../../src/tools/backup/compression/zstd-library.js';
-import { BackupDamage } from '../../../src/tools/backup/damage.js';
-import { unzstd } from '../../../src/tools/backup/unpacking/zstd.js';
-import { frameParts } from '../../../src/tools/backup/unpacking/zstd-frames.js';
+import { compressed } from '../../../src/tools/archives/compression.js';
+import { BackupDamage } from '../../../src/tools/archives/damage.js';
+import { unzstd } from '../../../src/tools/archives/zstd.js';
+import { frameParts } from '../../../src/tools/archives/zstd-frames.js';
+import { streamDecompressor } from '../../../src/tools/archives/zstd-library.js';
 
 const hasZstd = process.env.CI === 'true' || !spawnSync('zstd', ['--version']).error;
 const MIB = 1024 * 1024;

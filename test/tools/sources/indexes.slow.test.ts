@@ -16,8 +16,6 @@ import { parseSegment } from '../../../src/tools/backup/segments/segment.js';
 import { indexedFile } from '../../../src/tools/backup/segments/segment-index.js';
 import { SegmentReader } from '../../../src/tools/backup/segments/segment-store.js';
 import { SegmentWriter } from '../../../src/tools/backup/segments/segment-writer.js';
-import type { BackupStore } from '../../../src/tools/backup/store.js';
-import { openStore } from '../../../src/tools/backup/stores/open-store.js';
 import type { Extent } from '../../../src/tools/sources/history/extent.js';
 import { storedExtents } from '../../../src/tools/sources/history/stored-extents.js';
 import {
@@ -27,6 +25,8 @@ import {
   keyAt,
   prefixRange,
 } from '../../../src/tools/sources/source.js';
+import { openStore } from '../../../src/tools/stores/open-store.js';
+import type { BackupStore } from '../../../src/tools/stores/store.js';
 import { startBackedUp } from '../../commands/sources/support.js';
 import { runCommand } from '../../support/run-command.js';
 import { seededRandom } from '../../support/seeded-random.js';

@@ -5,7 +5,7 @@ import { readInventory } from '../../../src/tools/backup/inventory.js';
 import { IndexCheck } from '../../../src/tools/backup/segments/index-check.js';
 import { indexedFile } from '../../../src/tools/backup/segments/segment-index.js';
 import { verifyChanges } from '../../../src/tools/backup/segments/stored-changes.js';
-import { openStore } from '../../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../../src/tools/stores/open-store.js';
 
 /** Returns the paths of the indexes and extracts in a directory of backups. */
 export async function indexPaths(directory: string): Promise<string[]> {

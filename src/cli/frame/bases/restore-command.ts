@@ -1,7 +1,7 @@
 import type { LogLevel } from '../../../base/logger.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import type { MemberTarget } from '../../../tools/backup/restore/data-directories.js';
 import type { RestoreOptions } from '../../../tools/backup/restore/restore.js';
+import type { MemberTarget } from '../../../tools/files/snapshot-restore/data-directories.js';
 import { unpackingPrefix } from '../../../tools/files/snapshot-restore/restore-target.js';
 import type { RestoreFormat } from '../../../tools/files/snapshot-restore/snapshot-restore.js';
 import { badArguments } from '../../exit.js';

@@ -1,6 +1,10 @@
+import {
+  type DecryptionKeys,
+  type EncryptionKeys,
+  recipientOf,
+} from '../../encryption/encryption-keys.js';
+import { type BackupStore, isFileRefusal } from '../../stores/store.js';
 import { readCatalog } from '../catalog.js';
-import { type BackupStore, isFileRefusal } from '../store.js';
-import { type DecryptionKeys, type EncryptionKeys, recipientOf } from './encryption-keys.js';
 import { recipientId } from './key-ids.js';
 
 /** The latest encrypted backup is looked for among this many. */

@@ -1,14 +1,14 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { BackupDamage } from '../damage.js';
-import { keyText, type Manifest } from '../manifest.js';
-import { type BackupStore, isFileRefusal, readStored } from '../store.js';
-import { checkFileKey } from './encryption.js';
+import { BackupDamage } from '../../archives/damage.js';
+import { checkFileKey } from '../../encryption/encryption.js';
 import {
   BackupKeyError,
   type DecryptionKeys,
   type EncryptionKeys,
   isSshRecipient,
-} from './encryption-keys.js';
+} from '../../encryption/encryption-keys.js';
+import { type BackupStore, isFileRefusal, readStored } from '../../stores/store.js';
+import { keyText, type Manifest } from '../manifest.js';
 
 /*
  * Tells which encryption key a backup needs. A store can have backups for several keys, and a

@@ -1,5 +1,5 @@
-import { backupName } from '../manifest.js';
-import type { StoredFile } from '../store.js';
+import { backupName } from '../../stores/file-names.js';
+import type { StoredFile } from '../../stores/store.js';
 
 /**
  * The files that one node had at one moment, stored beside a backup as an encrypted tar. Its name

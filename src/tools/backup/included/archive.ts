@@ -1,16 +1,22 @@
 import { buffer } from 'node:stream/consumers';
 import { Header } from 'tar/header';
 import { Pax } from 'tar/pax';
+import { oneByOne, sha256Of } from '../../../base/chunks.js';
 import { errorMessage } from '../../../base/errors.js';
 import { FileTree, type TreeEntry } from '../../../base/platform/files/file-tree.js';
 import type { TreeLimits } from '../../../base/platform/files/read-tree.js';
 import { shownText } from '../../../base/shown-key.js';
-import { oneByOne, sha256Of } from '../chunks.js';
-import { BackupDamage } from '../damage.js';
-import { decrypted, encrypted } from '../encryption/encryption.js';
-import type { DecryptionKeys, EncryptionKeys } from '../encryption/encryption-keys.js';
-import { type BackupStore, listedInstead, readStored, StoreError, writeStored } from '../store.js';
-import { type ArchivedFile, tarFiles } from '../unpacking/tar.js';
+import { BackupDamage } from '../../archives/damage.js';
+import { type ArchivedFile, tarFiles } from '../../archives/tar.js';
+import { decrypted, encrypted } from '../../encryption/encryption.js';
+import type { DecryptionKeys, EncryptionKeys } from '../../encryption/encryption-keys.js';
+import {
+  type BackupStore,
+  listedInstead,
+  readStored,
+  StoreError,
+  writeStored,
+} from '../../stores/store.js';
 import { type Archive, archiveFile, CHECKSUM_CHARACTERS } from './archive-name.js';
 
 /* Writes and reads the archives of included files. They never touch a disk unencrypted. */

@@ -1,16 +1,16 @@
 import { hostname } from 'node:os';
 import { errorMessage } from '../../../base/errors.js';
+import { DAY } from '../../../base/period.js';
 import { FileTree } from '../../../base/platform/files/file-tree.js';
 import { TreeReader } from '../../../base/platform/files/read-tree.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
+import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
 import { addControlPlane } from '../../pods/control-plane-files.js';
 import { isEncryptionConfig } from '../../pods/copied-node.js';
-import type { EncryptionKeys } from '../encryption/encryption-keys.js';
+import { type BackupStore, StoreError } from '../../stores/store.js';
 import type { Manifest } from '../manifest.js';
-import { DAY } from '../period.js';
-import { type BackupStore, StoreError } from '../store.js';
 import { ARCHIVE_LIMITS, storeArchive } from './archive.js';
 import { type Archive, archivesIn, nodeName } from './archive-name.js';
 

@@ -3,6 +3,7 @@ import { errorMessage } from '../../../base/errors.js';
 import { pause } from '../../../base/platform/time/pause.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { FollowStatus } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { StoreError } from '../../stores/store.js';
 import { doubtFailure } from '../doubt.js';
 import type { Manifest } from '../manifest.js';
 import { backupOutcome } from '../metrics/backup-metrics.js';
@@ -11,7 +12,6 @@ import type { Pruned } from '../retention/prune.js';
 import { NO_WINDOW_WARNING } from '../retention/retention.js';
 import { Follower } from '../segments/follower.js';
 import type { FollowerOptions } from '../segments/follower-options.js';
-import { StoreError } from '../store.js';
 import { applyRetention, type BackupEvent, type BackupJob, makeBackup } from './make-backup.js';
 import { encryptionWarning } from './run-backup.js';
 

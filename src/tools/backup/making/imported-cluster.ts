@@ -2,11 +2,11 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import { clusterId } from '../../../member/membership/identity.js';
 import { rowsOf } from '../../../storage/offline/database.js';
 import { openDatabase } from '../../files/database/database.js';
+import { StoreError } from '../../stores/store.js';
 import { amendManifest } from '../catalog.js';
 import { readInventory } from '../inventory.js';
 import { type Manifest, ManifestError } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
-import { StoreError } from '../store.js';
 import type { NewBackup } from '../timelines/continuity.js';
 
 /*

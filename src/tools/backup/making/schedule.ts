@@ -4,9 +4,9 @@ import { isError } from '../../../base/errors.js';
 import { formatGoMillis, parseGoDuration } from '../../../base/go-format.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { pause } from '../../../base/platform/time/pause.js';
+import type { BackupStore } from '../../stores/store.js';
 import { latestBackup } from '../catalog.js';
 import type { Manifest } from '../manifest.js';
-import type { BackupStore } from '../store.js';
 
 /*
  * Schedules in the syntax of a crontab, and the loop that runs backups by them, for `backup run

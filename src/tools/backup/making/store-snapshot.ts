@@ -2,17 +2,18 @@ import { createHash } from 'node:crypto';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { FileGrowth } from '../../../storage/file-growth.js';
 import { SnapshotChecksumError, verifyHash } from '../../../storage/snap/snapshot-checksum.js';
+import { BLOCK_BYTES } from '../../archives/compression.js';
+import type { Compression } from '../../archives/compression-kind.js';
+import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
 import { type SnapshotFile, SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
+import { snapshotFile } from '../../stores/file-names.js';
+import type { BackupStore, UnpublishedFile } from '../../stores/store.js';
 import { latestBackup } from '../catalog.js';
-import { BLOCK_BYTES } from '../compression/compression.js';
-import type { Compression } from '../compression/compression-kind.js';
 import { ContentHash, fingerprintOf } from '../content-hash.js';
-import type { EncryptionKeys } from '../encryption/encryption-keys.js';
-import { type BackupFile, type Manifest, snapshotFile } from '../manifest.js';
+import type { BackupFile, Manifest } from '../manifest.js';
 import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
 import type { SnapshotSource } from '../snapshot-source.js';
 import { packed } from '../snapshot-stream.js';
-import type { BackupStore, UnpublishedFile } from '../store.js';
 import { RowSample } from '../timelines/row-sample.js';
 
 /*

@@ -1,8 +1,8 @@
 import type { Gauge } from '../../../base/metrics.js';
+import type { Period } from '../../../base/period.js';
+import type { BackupStore } from '../../stores/store.js';
 import { readCatalog } from '../catalog.js';
 import { lastDrillOf, type Manifest, problemOf } from '../manifest.js';
-import type { Period } from '../period.js';
-import type { BackupStore } from '../store.js';
 
 /*
  * The Prometheus gauges `etcdkit_backup_*`, with which operators alert on failed or missing

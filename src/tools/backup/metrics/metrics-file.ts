@@ -1,9 +1,9 @@
 import { LabelledFamily, NumberInstrument } from '../../../base/metrics/instruments.js';
 import { metricsText } from '../../../base/metrics/text-format.js';
+import type { Period } from '../../../base/period.js';
 import { isErrno } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { readWhole, replaceFile } from '../../../base/platform/files/whole-file.js';
-import type { Period } from '../period.js';
 import {
   type GaugeRegistry,
   type Outcome,

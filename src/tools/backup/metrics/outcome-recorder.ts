@@ -1,7 +1,7 @@
 import { errorMessage } from '../../../base/errors.js';
+import type { Period } from '../../../base/period.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
-import type { Period } from '../period.js';
 import type { Outcome, OutcomeKind } from './backup-metrics.js';
 
 /**

@@ -1,15 +1,19 @@
 import { join } from 'node:path';
 import { errorMessage } from '../../../base/errors.js';
 import { runStep } from '../../../base/operation.js';
+import { isoText, type Period } from '../../../base/period.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { temporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { isLatest, type RecoveryTarget } from '../../../base/recovery-target.js';
 import { ToolError } from '../../../base/tool-error.js';
+import { BackupDamage } from '../../archives/damage.js';
+import { BackupKeyError } from '../../encryption/encryption-keys.js';
 import { alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
+import { backupOf } from '../../stores/file-names.js';
+import { type BackupStore, StoreError } from '../../stores/store.js';
 import { backupError } from '../backup-error.js';
-import { BackupDamage } from '../damage.js';
 import { withoutDoubtful } from '../doubt.js';
-import { BackupKeyError } from '../encryption/encryption-keys.js';
 import { KeyTrial } from '../encryption/key-ids.js';
 import {
   type Inventory,
@@ -18,11 +22,9 @@ import {
   lostEndWarning,
   readInventory,
 } from '../inventory.js';
-import { backupOf, keyText } from '../manifest.js';
+import { keyText } from '../manifest.js';
 import { restorablePeriod } from '../metrics/backup-metrics.js';
 import { updateMetricsFile } from '../metrics/metrics-file.js';
-import { isoText, type Period } from '../period.js';
-import { isLatest, type RecoveryTarget } from '../recovery-target.js';
 import { chainsWithin } from '../retention/recovery-window.js';
 import { type Chain, furthestOf } from '../segments/chain.js';
 import { SegmentDamage } from '../segments/continuation.js';
@@ -33,7 +35,6 @@ import { SegmentRefusal } from '../segments/segment-store.js';
 import { verifyChanges } from '../segments/stored-changes.js';
 import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
 import type { Span } from '../spans.js';
-import { type BackupStore, StoreError } from '../store.js';
 import { type BackupTarget, backupTargets } from '../stores/backup-location.js';
 import { clustersWarning } from '../timelines/clusters.js';
 import { changeText } from '../timelines/history-change.js';

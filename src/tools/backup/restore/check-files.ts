@@ -1,5 +1,6 @@
+import { isoText } from '../../../base/period.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import type { DecryptionKeys } from '../encryption/encryption-keys.js';
+import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { readArchive } from '../included/archive.js';
 import { nodeName, nodesOf } from '../included/archive-name.js';
 import {
@@ -9,7 +10,6 @@ import {
   untriedKeyNotes,
 } from '../included/at-rest-keys.js';
 import { encryptedSamples, hasKubernetesData, type StoredValue } from '../kubernetes-data.js';
-import { isoText } from '../period.js';
 import type { BackupTarget } from '../stores/backup-location.js';
 import { asProblem, stateOf } from './check-problem.js';
 import { KnownMembers } from './known-members.js';

@@ -1,6 +1,6 @@
-import { BackupDamage } from '../damage.js';
-import { BackupKeyError } from '../encryption/encryption-keys.js';
-import { isFileRefusal, StoreError } from '../store.js';
+import { BackupDamage } from '../../archives/damage.js';
+import { BackupKeyError } from '../../encryption/encryption-keys.js';
+import { isFileRefusal, StoreError } from '../../stores/store.js';
 
 /**
  * An error that concerns only one backup. It is reported, and the other backups are still checked.
@@ -21,4 +21,9 @@ export function stateOf(error: Problem): {
   const problem = error.message;
   if (error instanceof StoreError) return { state: 'refused', problem };
   return { state: error instanceof BackupDamage ? 'damaged' : 'unreadable', problem };
+}
+
+/** The content of a backup is sound, but no member could serve it. */
+export class DrillFailure extends BackupDamage {
+  override readonly name = 'DrillFailure';
 }

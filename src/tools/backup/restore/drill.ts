@@ -12,8 +12,8 @@ import {
   type RestoredCluster,
   restoreSnapshot,
 } from '../../files/snapshot-restore/snapshot-restore.js';
-import { DrillFailure } from '../damage.js';
 import type { SnapshotFacts } from '../snapshot-facts.js';
+import { DrillFailure } from './check-problem.js';
 
 /*
  * A *drill* (`backup verify --drill`) is a trial restore. Checksums show that a backup is

@@ -1,8 +1,8 @@
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shellWord } from '../../../base/shell-word.js';
 import type { Member } from '../../../member/membership/member.js';
-import { storedMembers } from '../stored-members.js';
-import type { MemberTarget } from './data-directories.js';
+import type { MemberTarget } from '../../files/snapshot-restore/data-directories.js';
+import { storedMembers } from '../../files/snapshot-restore/stored-members.js';
 import type { RecoveredSnapshot } from './recovered-snapshot.js';
 
 /** Who a restored member is, and who the others are. */

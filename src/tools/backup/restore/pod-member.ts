@@ -3,13 +3,13 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
+import { storedMembers } from '../../files/snapshot-restore/stored-members.js';
 import {
   distributionOf,
   manifestsIn,
   memberSettingsIn,
   type NodeFiles,
 } from '../../pods/node-layout.js';
-import { storedMembers } from '../stored-members.js';
 
 /* For `backup restore --kubeadm`: takes the member to restore from the manifest of its static pod. */
 

@@ -1,19 +1,20 @@
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { type AlarmName, alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
-import { laterChanges } from '../../replay/examination/later-changes.js';
-import { endsWithBump, hasKubernetesData } from '../kubernetes-data.js';
 import {
   type DirectoryOptions,
   type MemberTarget,
   type RestoredMember,
   restoreCluster,
   restoreMember,
-} from './data-directories.js';
+} from '../../files/snapshot-restore/data-directories.js';
+import { safeRevisionBump } from '../../files/snapshot-restore/revision-bump.js';
+import { snapshotFileOf } from '../../files/snapshot-restore/snapshot-file.js';
+import { laterChanges } from '../../replay/examination/later-changes.js';
+import { endsWithBump, hasKubernetesData } from '../kubernetes-data.js';
 import { fitQuota } from './fit-quota.js';
 import { KnownMembers, outdatedMembersText } from './known-members.js';
 import type { RecoveredSnapshot } from './recovered-snapshot.js';
-import { snapshotFileOf } from './snapshot-file.js';
 
 /** The snapshot or database to restore. */
 export interface RestoreInput extends Pick<DirectoryOptions, 'path' | 'isDisposable'> {
@@ -191,4 +192,12 @@ async function warnOfLaterChanges(path: string, { onNotice }: RestoreOptions): P
   onNotice(
     `Warning: the restored database lacks later changes: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. To get those too, run "etcdkit salvage ${shellWord(dataDirectory)} --to NEW_DATA_DIR" instead.`,
   );
+}
+
+/** Returns the bump for a state that is restored now, from what its store knows of later states. */
+export function revisionBumpFor(snapshot: RecoveredSnapshot, nowMillis: number): number {
+  const { revision, knownRevision, knownMillis, manifest } = snapshot;
+  const missed = revision === undefined ? 0 : Math.max(0, knownRevision - revision);
+  const lastKnownMillis = knownMillis ?? (manifest && Date.parse(manifest.startedAt));
+  return safeRevisionBump(missed, lastKnownMillis === undefined ? 0 : nowMillis - lastKnownMillis);
 }

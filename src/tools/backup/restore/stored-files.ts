@@ -1,15 +1,15 @@
+import { isoText } from '../../../base/period.js';
 import type { FileTree } from '../../../base/platform/files/file-tree.js';
+import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { copiedNode, encryptionFilesIn } from '../../pods/copied-node.js';
-import type { DecryptionKeys } from '../encryption/encryption-keys.js';
+import type { BackupStore } from '../../stores/store.js';
 import { readArchive } from '../included/archive.js';
 import { type Archive, archivesIn, nodesOf } from '../included/archive-name.js';
 import { type AtRestKeys, readAtRestConfig, tryAtRestKeys } from '../included/at-rest-keys.js';
 import type { Inventory } from '../inventory.js';
 import type { StoredValue } from '../kubernetes-data.js';
 import type { Manifest } from '../manifest.js';
-import { isoText } from '../period.js';
 import type { Chain } from '../segments/chain.js';
-import type { BackupStore } from '../store.js';
 import { Ancestry } from '../timelines/ancestry.js';
 import { clustersOf } from '../timelines/clusters.js';
 import { earlierTimelines, timelineWith } from '../timelines.js';

@@ -1,14 +1,16 @@
 import { join } from 'node:path';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
+import { BackupDamage } from '../../archives/damage.js';
 import { damagePhrase } from '../../files/database/verify-file.js';
+import { manifestFile } from '../../stores/file-names.js';
+import type { BackupStore } from '../../stores/store.js';
 import { readManifest, writeManifest } from '../catalog.js';
-import { BackupDamage, DrillFailure } from '../damage.js';
-import { type Manifest, ManifestError, manifestFile, type Verification } from '../manifest.js';
+import { type Manifest, ManifestError, type Verification } from '../manifest.js';
 import { SegmentDamage } from '../segments/continuation.js';
 import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
-import type { BackupStore } from '../store.js';
 import { type UnpackOptions, unpackBackup } from '../unpacking/unpack.js';
+import { DrillFailure } from './check-problem.js';
 
 /*
  * Checks one full backup, and records the result in its manifest, where `backup list`, retention

@@ -1,6 +1,6 @@
 import { quoteGo } from '../../../base/go-format.js';
+import { DAY, MINUTE, parseLength, UNIT_MILLIS } from '../../../base/period.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { DAY, MINUTE, parseLength, UNIT_MILLIS } from '../period.js';
 
 /* The retention policy as users write it. `retention.ts` applies it to the backups of a store. */
 

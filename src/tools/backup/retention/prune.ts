@@ -1,9 +1,17 @@
+import { mapInParallel, sha256Of } from '../../../base/chunks.js';
 import { ToolError } from '../../../base/tool-error.js';
+import { manifestFile } from '../../stores/file-names.js';
+import {
+  type BackupStore,
+  isFileRefusal,
+  PARALLEL_REQUESTS,
+  readStored,
+  StoreError,
+} from '../../stores/store.js';
 import { writeManifest } from '../catalog.js';
-import { mapInParallel, sha256Of } from '../chunks.js';
 import { type Archive, archivesIn, nodesOf } from '../included/archive-name.js';
 import { type Inventory, readInventory } from '../inventory.js';
-import { type Manifest, manifestFile, problemOf } from '../manifest.js';
+import { type Manifest, problemOf } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
 import { SegmentDamage } from '../segments/continuation.js';
 import { parseMark } from '../segments/marks.js';
@@ -17,13 +25,6 @@ import {
 import { extractFile, indexedFile, indexFile } from '../segments/segment-index.js';
 import { KEY_SUFFIX } from '../segments/segment-keys.js';
 import { SegmentReader } from '../segments/segment-store.js';
-import {
-  type BackupStore,
-  isFileRefusal,
-  PARALLEL_REQUESTS,
-  readStored,
-  StoreError,
-} from '../store.js';
 import { requireTagged } from '../tags.js';
 import type { Retention } from './policy.js';
 import {

@@ -1,4 +1,4 @@
-import { DAY, totalMillis, without } from '../period.js';
+import { DAY, totalMillis, without } from '../../../base/period.js';
 import { type Chain, completeMillis, lastMillis } from '../segments/chain.js';
 
 /*

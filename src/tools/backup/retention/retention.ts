@@ -1,9 +1,10 @@
 import { nounFor } from '../../../base/counted.js';
+import { DAY, lengthText, WEEK } from '../../../base/period.js';
+import { backupName } from '../../stores/file-names.js';
 import { isDoubtful, withoutDoubtful } from '../doubt.js';
 import { archivesIn } from '../included/archive-name.js';
 import type { Inventory } from '../inventory.js';
-import { backupName, type Manifest, problemOf, type Verification } from '../manifest.js';
-import { DAY, lengthText, WEEK } from '../period.js';
+import { type Manifest, problemOf, type Verification } from '../manifest.js';
 import { type Chain, completeMillis } from '../segments/chain.js';
 import { hasTag } from '../tags.js';
 import { clustersOf } from '../timelines/clusters.js';

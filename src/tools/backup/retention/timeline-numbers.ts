@@ -1,8 +1,8 @@
+import { type BackupStore, StoreError } from '../../stores/store.js';
 import { amendManifest } from '../catalog.js';
 import type { Inventory } from '../inventory.js';
 import { ManifestError } from '../manifest.js';
 import { type Chain, chainOf } from '../segments/chain.js';
-import { type BackupStore, StoreError } from '../store.js';
 import { type StoreTimeline, timelinesOf } from '../timelines.js';
 import type { Decision } from './retention.js';
 

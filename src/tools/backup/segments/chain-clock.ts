@@ -1,5 +1,5 @@
+import type { Period } from '../../../base/period.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
-import type { Period } from '../period.js';
 
 /** A change of the wall clock counts as a jump if it is at least this large. */
 export const JUMP_MILLIS = 60_000;

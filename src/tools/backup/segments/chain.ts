@@ -3,8 +3,9 @@
  * backup at revision 100 with the segments 101-150 and 151-160 is a chain that can restore every
  * revision up to 160. If a segment is missing, the chain ends before it.
  */
+
+import type { Period } from '../../../base/period.js';
 import type { Manifest } from '../manifest.js';
-import type { Period } from '../period.js';
 import type { Mark, Unwatched } from './marks.js';
 import { isEmptySegment, type Position, type Segment } from './segment.js';
 

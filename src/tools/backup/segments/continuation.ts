@@ -1,5 +1,5 @@
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { BackupDamage } from '../damage.js';
+import { BackupDamage } from '../../archives/damage.js';
 import type { Segment } from './segment.js';
 import { hashRow, type SegmentContent, type SegmentRecord } from './segment-content.js';
 

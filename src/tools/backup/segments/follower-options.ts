@@ -2,14 +2,14 @@
  * The settings of the backup follower (`follower.ts`), which all its parts share, and its events.
  */
 
+import type { Period } from '../../../base/period.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
-import type { EncryptionKeys } from '../encryption/encryption-keys.js';
+import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
+import type { BackupStore } from '../../stores/store.js';
 import type { Archive } from '../included/archive-name.js';
 import type { Manifest } from '../manifest.js';
-import type { Period } from '../period.js';
-import type { BackupStore } from '../store.js';
 import type { Segment } from './segment.js';
 
 /** What the backup follower reports, for the log of `backup follow`. */

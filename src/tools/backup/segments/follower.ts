@@ -1,13 +1,13 @@
 import { doublingMillis } from '../../../base/backoff.js';
 import { isError } from '../../../base/errors.js';
+import { isoText } from '../../../base/period.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { pause } from '../../../base/platform/time/pause.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { diagnosedMessage } from '../../../client/errors.js';
 import { RpcError } from '../../../protocol/proto/errors.js';
 import { SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
-import { isoText } from '../period.js';
-import { StoreError } from '../store.js';
+import { StoreError } from '../../stores/store.js';
 import { BackupChoice, type ExtendedBackup } from './backup-choice.js';
 import { ChangeQueue } from './change-queue.js';
 import { ChangeReceiver } from './change-receiver.js';

@@ -1,14 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
-import { BackupDamage } from '../damage.js';
-import { checkFileKey } from '../encryption/encryption.js';
+import { BackupDamage } from '../../archives/damage.js';
+import { checkFileKey } from '../../encryption/encryption.js';
 import {
   BackupKeyError,
   type DecryptionKeys,
   type EncryptionKeys,
   recipientOf,
-} from '../encryption/encryption-keys.js';
+} from '../../encryption/encryption-keys.js';
+import { type BackupStore, readStored, type StoredFile } from '../../stores/store.js';
 import type { Manifest } from '../manifest.js';
-import { type BackupStore, readStored, type StoredFile } from '../store.js';
 import { isIndexLoss, readExtract, readIndex } from './index-reader.js';
 import { type IndexedSegment, type IndexLimits, publishIndex } from './index-writer.js';
 import type { Segment } from './segment.js';

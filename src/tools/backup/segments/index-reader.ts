@@ -1,6 +1,6 @@
-import { BackupDamage } from '../damage.js';
-import { BackupKeyError } from '../encryption/encryption-keys.js';
-import { isFileRefusal } from '../store.js';
+import { BackupDamage } from '../../archives/damage.js';
+import { BackupKeyError } from '../../encryption/encryption-keys.js';
+import { isFileRefusal } from '../../stores/store.js';
 import { isZlibError } from '../unpacking/unpack.js';
 import type { Segment } from './segment.js';
 import type { SegmentContent } from './segment-content.js';

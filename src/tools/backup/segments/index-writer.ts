@@ -1,9 +1,9 @@
 import { type KeyText, keyBytes } from '../../../base/bytes.js';
+import { oneByOne } from '../../../base/chunks.js';
 import { routineOfKey } from '../../decoding/routine-changes.js';
-import { oneByOne } from '../chunks.js';
-import type { EncryptionKeys } from '../encryption/encryption-keys.js';
+import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
+import { type BackupStore, writeStored } from '../../stores/store.js';
 import { packed } from '../snapshot-stream.js';
-import { type BackupStore, writeStored } from '../store.js';
 import type { Segment } from './segment.js';
 import { type KeyCount, SegmentCensus } from './segment-census.js';
 import { recordsSha256, type SegmentHeader } from './segment-content.js';

@@ -1,6 +1,6 @@
-import { backupName } from '../manifest.js';
-import type { Period } from '../period.js';
-import { type BackupStore, listedInstead, writeStored } from '../store.js';
+import type { Period } from '../../../base/period.js';
+import { backupName } from '../../stores/file-names.js';
+import { type BackupStore, listedInstead, writeStored } from '../../stores/store.js';
 import { millisOfName, NAME_TIME } from './segment.js';
 
 /**

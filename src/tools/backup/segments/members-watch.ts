@@ -1,6 +1,6 @@
 import { RpcError } from '../../../protocol/proto/errors.js';
+import { membersDigest } from '../../files/snapshot-restore/stored-members.js';
 import type { Manifest } from '../manifest.js';
-import { membersDigest } from '../stored-members.js';
 import type { FollowerOptions } from './follower-options.js';
 import { CALL_MILLIS, TEMPORARY_CODES } from './users-watch.js';
 

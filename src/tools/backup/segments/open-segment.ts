@@ -1,4 +1,4 @@
-import type { Period } from '../period.js';
+import type { Period } from '../../../base/period.js';
 import type { RevisionPart } from './history-watch.js';
 import { leaseRow } from './lease-rows.js';
 import type { Position } from './segment.js';

@@ -1,5 +1,5 @@
 import { diagnosedMessage } from '../../../client/errors.js';
-import { StoreError } from '../store.js';
+import { StoreError } from '../../stores/store.js';
 import type { FollowerOptions } from './follower-options.js';
 
 /** The backup follower could not store anything for too long. `cause` is the last failure. */

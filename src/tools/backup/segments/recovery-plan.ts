@@ -4,16 +4,16 @@
  * missing, or if it is not known on which side of a time a change was made.
  */
 
+import { isoText, type Period } from '../../../base/period.js';
+import type { RecoveryTarget } from '../../../base/recovery-target.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
+import type { BackupStore } from '../../stores/store.js';
 import { isDoubtful, withoutDoubtful } from '../doubt.js';
-import type { DecryptionKeys } from '../encryption/encryption-keys.js';
 import { KeyTrial } from '../encryption/key-ids.js';
 import type { Manifest } from '../manifest.js';
-import { isoText, type Period } from '../period.js';
-import type { RecoveryTarget } from '../recovery-target.js';
 import { coveredTimes, spansOf } from '../spans.js';
-import type { BackupStore } from '../store.js';
 import { timelinesOf, timelineWith } from '../timelines.js';
 import { type Chain, completeMillis, firstRevisionOf, furthestOf, revisionFlags } from './chain.js';
 import type { Segment } from './segment.js';

@@ -4,7 +4,7 @@ import { crc32c } from '../../../base/crc32c.js';
 import { isError } from '../../../base/errors.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { BackupDamage } from '../damage.js';
+import { BackupDamage } from '../../archives/damage.js';
 
 /*
  * The content of a segment, before it is compressed and encrypted: one line of JSON with the

@@ -1,5 +1,5 @@
 import type { KeyText } from '../../../base/bytes.js';
-import { BackupDamage } from '../damage.js';
+import { BackupDamage } from '../../archives/damage.js';
 import type { Segment } from './segment.js';
 import {
   decodeSegment,

@@ -1,13 +1,13 @@
-import { oneByOne } from '../chunks.js';
-import { BackupDamage } from '../damage.js';
-import { decrypted, encrypted } from '../encryption/encryption.js';
+import { oneByOne } from '../../../base/chunks.js';
+import { BackupDamage } from '../../archives/damage.js';
+import { decrypted, encrypted } from '../../encryption/encryption.js';
 import {
   BackupKeyError,
   type DecryptionKeys,
   type EncryptionKeys,
-} from '../encryption/encryption-keys.js';
+} from '../../encryption/encryption-keys.js';
+import type { BackupStore, StoredFile } from '../../stores/store.js';
 import type { Manifest } from '../manifest.js';
-import type { BackupStore, StoredFile } from '../store.js';
 
 /*
  * Deriving a key from a passphrase takes up to a second, which is too slow to repeat for thousands

@@ -2,17 +2,15 @@ import type { Hash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { gunzip, gunzipSync } from 'node:zlib';
 import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { oneByOne } from '../../../base/chunks.js';
 import { noteBufferGarbage } from '../../../base/platform/process/buffer-garbage.js';
-import { oneByOne } from '../chunks.js';
-import { BackupDamage } from '../damage.js';
-import { decrypted } from '../encryption/encryption.js';
+import { BackupDamage } from '../../archives/damage.js';
+import { decrypted } from '../../encryption/encryption.js';
 import {
   BackupKeyError,
   type DecryptionKeys,
   type EncryptionKeys,
-} from '../encryption/encryption-keys.js';
-import type { Manifest } from '../manifest.js';
-import { packed } from '../snapshot-stream.js';
+} from '../../encryption/encryption-keys.js';
 import {
   type BackupStore,
   isFileRefusal,
@@ -20,7 +18,9 @@ import {
   readStored,
   StoreError,
   type UnpublishedFile,
-} from '../store.js';
+} from '../../stores/store.js';
+import type { Manifest } from '../manifest.js';
+import { packed } from '../snapshot-stream.js';
 import { isZlibError } from '../unpacking/unpack.js';
 import { longestRun } from './chain.js';
 import { Continuation, SegmentDamage } from './continuation.js';

@@ -1,8 +1,13 @@
 import { createHash, type Hash } from 'node:crypto';
-import { mapInParallel } from '../chunks.js';
-import type { EncryptionKeys } from '../encryption/encryption-keys.js';
+import { mapInParallel } from '../../../base/chunks.js';
+import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
+import {
+  type BackupStore,
+  PARALLEL_REQUESTS,
+  StoreError,
+  writeStored,
+} from '../../stores/store.js';
 import type { Manifest } from '../manifest.js';
-import { type BackupStore, PARALLEL_REQUESTS, StoreError, writeStored } from '../store.js';
 import { publishIndex } from './index-writer.js';
 import { writeMark } from './marks.js';
 import type { OpenSegment } from './open-segment.js';

@@ -1,4 +1,4 @@
-import type { StoredFile } from '../store.js';
+import type { StoredFile } from '../../stores/store.js';
 
 /*
  * A *segment* is a file of changes that the backup follower stores after a full backup. This module

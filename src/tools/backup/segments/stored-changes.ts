@@ -3,11 +3,11 @@
  * `backup verify`.
  */
 import { errorMessage } from '../../../base/errors.js';
-import { BackupDamage } from '../damage.js';
-import type { DecryptionKeys } from '../encryption/encryption-keys.js';
+import { isoText } from '../../../base/period.js';
+import { BackupDamage } from '../../archives/damage.js';
+import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
+import type { BackupStore } from '../../stores/store.js';
 import type { Manifest } from '../manifest.js';
-import { isoText } from '../period.js';
-import type { BackupStore } from '../store.js';
 import { type Chain, chainOf } from './chain.js';
 import { SegmentDamage } from './continuation.js';
 import { readHistory } from './history.js';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
+import { mapInParallel } from '../../../base/chunks.js';
 import type { CallOptions } from '../../../client/caller.js';
 import { GrpcCode, RpcError } from '../../../protocol/proto/errors.js';
-import { mapInParallel } from '../chunks.js';
 import type { Manifest } from '../manifest.js';
 import type { FollowerOptions } from './follower-options.js';
 

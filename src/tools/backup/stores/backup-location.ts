@@ -4,15 +4,16 @@ import { quoteGo } from '../../../base/go-format.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
+import { backupOf, isBackupName } from '../../stores/file-names.js';
+import { isBucket, isUrl, openStore } from '../../stores/open-store.js';
+import { type BackupStore, StoreError } from '../../stores/store.js';
 import type { CatalogOptions } from '../catalog.js';
 import { withoutDoubtful } from '../doubt.js';
 import { type Inventory, readInventory } from '../inventory.js';
-import { backupOf, isBackupName, type Manifest, ManifestError } from '../manifest.js';
+import { type Manifest, ManifestError } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
-import { type BackupStore, StoreError } from '../store.js';
 import { requireTagged } from '../tags.js';
 import { clustersOf } from '../timelines/clusters.js';
-import { isBucket, isUrl, openStore } from './open-store.js';
 
 /*
  * Works out what the user means by the location given to `backup restore`, `backup verify` or

@@ -1,8 +1,8 @@
+import { lengthText } from '../../../base/period.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { pause } from '../../../base/platform/time/pause.js';
+import { openStore } from '../../stores/open-store.js';
 import { type Inventory, readInventory } from '../inventory.js';
-import { lengthText } from '../period.js';
-import { openStore } from './open-store.js';
 
 /**
  * Reads the inventory of a store for a command that can do without it, and must not be held up.

@@ -1,4 +1,5 @@
 import { buffer } from 'node:stream/consumers';
+import { oneByOne } from '../../../base/chunks.js';
 import { crc32c } from '../../../base/crc32c.js';
 import {
   agreement,
@@ -8,15 +9,14 @@ import {
   suspicion,
 } from '../../../base/history-match.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { oneByOne } from '../chunks.js';
+import { decrypted, encrypted } from '../../encryption/encryption.js';
+import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
+import type { BackupStore } from '../../stores/store.js';
 import { isDoubtful } from '../doubt.js';
-import { decrypted, encrypted } from '../encryption/encryption.js';
-import type { EncryptionKeys } from '../encryption/encryption-keys.js';
 import { type Inventory, withManifestFields } from '../inventory.js';
 import type { Manifest } from '../manifest.js';
 import { type Chain, chainOf, furthestOf } from '../segments/chain.js';
 import { hashRow } from '../segments/segment-content.js';
-import type { BackupStore } from '../store.js';
 import {
   latestTimelineOf,
   openComparisons,

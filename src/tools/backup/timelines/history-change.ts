@@ -1,7 +1,7 @@
 import { counted } from '../../../base/counted.js';
+import type { BackupStore } from '../../stores/store.js';
 import type { Manifest } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
-import type { BackupStore } from '../store.js';
 import {
   type HistoryChange,
   historyChanges,

@@ -1,9 +1,9 @@
+import { StoreError } from '../../stores/store.js';
 import { amendManifest } from '../catalog.js';
 import { hasLostEnd, type Inventory, withManifestFields } from '../inventory.js';
 import { type Manifest, ManifestError } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
 import { furthestOf } from '../segments/chain.js';
-import { StoreError } from '../store.js';
 import {
   earlierTimelines,
   recordedBranch,

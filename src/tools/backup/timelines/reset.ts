@@ -1,8 +1,8 @@
 import { counted } from '../../../base/counted.js';
+import { isoText } from '../../../base/period.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { Manifest } from '../manifest.js';
-import { isoText } from '../period.js';
 import { type Chain, furthestOf, lastMillis } from '../segments/chain.js';
 import { earlierTimelines, restorableChains, type StoreTimeline } from '../timelines.js';
 import type { Ancestry } from './ancestry.js';

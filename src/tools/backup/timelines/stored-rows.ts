@@ -6,15 +6,15 @@ import { keyOf } from '../../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { findBucket } from '../../../storage/offline/database.js';
+import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { openDatabase } from '../../files/database/database.js';
+import type { BackupStore } from '../../stores/store.js';
 import { backupError } from '../backup-error.js';
-import type { DecryptionKeys } from '../encryption/encryption-keys.js';
 import type { Manifest } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
 import { readHistory } from '../segments/history.js';
 import { hashRow } from '../segments/segment-content.js';
 import { SegmentReader } from '../segments/segment-store.js';
-import type { BackupStore } from '../store.js';
 import { unpackBackup } from '../unpacking/unpack.js';
 
 /*

@@ -1,11 +1,11 @@
 import { packingText } from '../../../base/packing.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
-import { BackupDamage } from '../damage.js';
-import { decrypted } from '../encryption/encryption.js';
-import type { DecryptionKeys } from '../encryption/encryption-keys.js';
-import { DATABASE_HEAD_BYTES, isDatabaseHead } from './database-head.js';
-import { type Chunks, type Decoders, openLayers } from './layers.js';
-import { UnpackRefusal } from './refusal.js';
+import { BackupDamage } from '../../archives/damage.js';
+import { DATABASE_HEAD_BYTES, isDatabaseHead } from '../../archives/database-head.js';
+import { type Chunks, type Decoders, openLayers } from '../../archives/layers.js';
+import { UnpackRefusal } from '../../archives/refusal.js';
+import { decrypted } from '../../encryption/encryption.js';
+import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
 
 /* Finds the snapshot in a file that has no manifest, and that another tool may have made. */
 
@@ -44,7 +44,7 @@ export async function* withoutLayers(file: Chunks, options: SnapshotOptions): Ch
     age: (chunks) => decrypted(chunks, keys),
     'armored age': unarmored,
     async *zip(chunks, depth) {
-      const { unzipped, viaFile } = await import('./zip.js');
+      const { unzipped, viaFile } = await import('../../archives/zip.js');
       yield* viaFile(fs, chunks, `${temporaryPrefix}.${depth}`, unzipped);
     },
   };

@@ -1,19 +1,19 @@
 import { createHash, type Hash } from 'node:crypto';
+import { peek } from '../../../base/chunks.js';
 import { isError } from '../../../base/errors.js';
 import { PACKING_HEAD_BYTES, packingOf } from '../../../base/packing.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { requireRoom } from '../../../base/platform/files/room.js';
 import { FileAppender } from '../../../storage/file-appender.js';
-import { peek } from '../chunks.js';
-import { decompressed } from '../compression/compression.js';
-import { BackupDamage } from '../damage.js';
-import { decrypted } from '../encryption/encryption.js';
-import { BackupKeyError, type DecryptionKeys } from '../encryption/encryption-keys.js';
+import { decompressed } from '../../archives/compression.js';
+import { BackupDamage } from '../../archives/damage.js';
+import { MAX_UNPACKED_BYTES, UnpackRefusal } from '../../archives/refusal.js';
+import { unzstd } from '../../archives/zstd.js';
+import { decrypted } from '../../encryption/encryption.js';
+import { BackupKeyError, type DecryptionKeys } from '../../encryption/encryption-keys.js';
+import { type BackupStore, StoreError } from '../../stores/store.js';
 import type { Manifest } from '../manifest.js';
-import { type BackupStore, StoreError } from '../store.js';
 import { withoutLayers } from './foreign-snapshot.js';
-import { MAX_UNPACKED_BYTES, UnpackRefusal } from './refusal.js';
-import { unzstd } from './zstd.js';
 
 /*
  * Turns a file in a store back into a plain snapshot, for restores and for `backup verify`. To

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { isError } from '../../../base/errors.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import { archivedFiles } from '../../backup/unpacking/archive.js';
-import { UnpackBudget, UnpackRefusal } from '../../backup/unpacking/refusal.js';
+import { archivedFiles } from '../../archives/archive.js';
+import { UnpackBudget, UnpackRefusal } from '../../archives/refusal.js';
 import { isMemberFile } from '../../sources/open/member-archive.js';
 import { memberFormOf } from '../../sources/open/member-form.js';
 

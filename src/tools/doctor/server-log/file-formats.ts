@@ -2,8 +2,8 @@
 
 import { pipeline } from 'node:stream/promises';
 import { asBuffer } from '../../../base/bytes.js';
-import { startingWith } from '../../backup/chunks.js';
-import type { Chunks } from '../../backup/unpacking/layers.js';
+import { startingWith } from '../../../base/chunks.js';
+import type { Chunks } from '../../archives/layers.js';
 import { isTextField, ZAP_START } from './envelopes.js';
 import { parseJson } from './json-fields.js';
 import type { LineParser } from './line-parser.js';

@@ -4,10 +4,10 @@ import { errorMessage } from '../../../base/errors.js';
 import { packingText } from '../../../base/packing.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { charged, filesOfArchive } from '../../backup/unpacking/archive.js';
-import { isDatabaseHead } from '../../backup/unpacking/database-head.js';
-import { type Chunks, type Content, openLayers } from '../../backup/unpacking/layers.js';
-import { type UnpackBudget, UnpackRefusal } from '../../backup/unpacking/refusal.js';
+import { charged, filesOfArchive } from '../../archives/archive.js';
+import { isDatabaseHead } from '../../archives/database-head.js';
+import { type Chunks, type Content, openLayers } from '../../archives/layers.js';
+import { type UnpackBudget, UnpackRefusal } from '../../archives/refusal.js';
 import type { Account } from './account.js';
 import { isNeverLog } from './file-names.js';
 

@@ -12,8 +12,8 @@ import {
 } from '../../../base/platform/files/streamed-files.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError } from '../../../base/tool-error.js';
-import type { Chunks } from '../../backup/unpacking/layers.js';
-import { MAX_ARCHIVED_FILES, UnpackBudget, UnpackRefusal } from '../../backup/unpacking/refusal.js';
+import type { Chunks } from '../../archives/layers.js';
+import { MAX_ARCHIVED_FILES, UnpackBudget, UnpackRefusal } from '../../archives/refusal.js';
 import { Account } from './account.js';
 import { parseFile, textOf } from './file-formats.js';
 import { FileStreams } from './file-streams.js';

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { EMPTY_BYTES, type KeyText, keyText } from '../../../base/bytes.js';
+import { mapInParallel } from '../../../base/chunks.js';
 import type { FileHandle } from '../../../base/platform/files/fs.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
@@ -11,8 +12,7 @@ import type { Row } from '../../../storage/backend/backend.js';
 import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { elementsOf, type LeafPlaces } from '../../../storage/bbolt/leaf.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { mapInParallel } from '../../backup/chunks.js';
-import { BackupDamage } from '../../backup/damage.js';
+import { BackupDamage } from '../../archives/damage.js';
 import { type UnpackSettings, unpackPlan } from '../../backup/restore/recovered-snapshot.js';
 import type { Chain } from '../../backup/segments/chain.js';
 import { Continuation, SegmentDamage } from '../../backup/segments/continuation.js';
@@ -27,9 +27,9 @@ import {
 } from '../../backup/segments/segment-content.js';
 import { indexFile } from '../../backup/segments/segment-index.js';
 import { SegmentReader } from '../../backup/segments/segment-store.js';
-import type { BackupStore } from '../../backup/store.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { LeaseClocks } from '../../decoding/lease-clocks.js';
+import type { BackupStore } from '../../stores/store.js';
 import type { RevisionSpan } from '../source.js';
 import { BlockIndex, type WantedKeys } from './block-index.js';
 import { KeySearch } from './key-search.js';

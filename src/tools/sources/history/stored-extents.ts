@@ -3,8 +3,8 @@ import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../../base/ti
 import { isDoubtful } from '../../backup/doubt.js';
 import { type Chain, completeMillis, firstRevisionOf } from '../../backup/segments/chain.js';
 import { indexedFile } from '../../backup/segments/segment-index.js';
-import type { StoredFile } from '../../backup/store.js';
 import { compareSamples } from '../../backup/timelines/row-sample.js';
+import type { StoredFile } from '../../stores/store.js';
 import type { CountedChanges, RevisionSpan, SourceRange, TimesRequest } from '../source.js';
 import type { StoreAccess } from './chain-rows.js';
 import { ChainSource, RowCache, storedBytes } from './chain-source.js';

@@ -7,9 +7,9 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { TIMES_FILE } from '../../../storage/revision-times.js';
-import { archivedFiles } from '../../backup/unpacking/archive.js';
-import { UnpackBudget, UnpackRefusal } from '../../backup/unpacking/refusal.js';
-import type { ArchivedFile } from '../../backup/unpacking/tar.js';
+import { archivedFiles } from '../../archives/archive.js';
+import { UnpackBudget, UnpackRefusal } from '../../archives/refusal.js';
+import type { ArchivedFile } from '../../archives/tar.js';
 
 /*
  * Unpacks a member's files from an archive into the layout of a data directory. A file is recognized

@@ -5,7 +5,7 @@ import { isSystemError } from '../../../base/platform/errno.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { isReadOnce, linkDirectory } from '../../../base/platform/files/places.js';
 import { readBytes } from '../../../base/platform/files/whole-file.js';
-import { UnpackBudget } from '../../backup/unpacking/refusal.js';
+import { UnpackBudget } from '../../archives/refusal.js';
 import type { ArchiveOptions } from './member-archive.js';
 
 /*
@@ -63,7 +63,7 @@ async function directoryFormOf(path: string): Promise<MemberForm | undefined> {
 
 /** A zip archive without a WAL is read as a snapshot, such as those of k3s and RKE. */
 async function isMemberArchive(path: string): Promise<boolean> {
-  const { archivedFiles, openPacked } = await import('../../backup/unpacking/archive.js');
+  const { archivedFiles, openPacked } = await import('../../archives/archive.js');
   try {
     const content = await openPacked(nodeFs, path);
     await content.close();

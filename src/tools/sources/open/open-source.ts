@@ -8,14 +8,14 @@ import {
   type TemporaryDirectory,
   temporaryDirectory,
 } from '../../../base/platform/files/temporary-directory.js';
+import type { RecoveryTarget } from '../../../base/recovery-target.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import { backupError } from '../../backup/backup-error.js';
-import type { DecryptionKeys } from '../../backup/encryption/encryption-keys.js';
-import type { RecoveryTarget } from '../../backup/recovery-target.js';
 import type { RecoveredSnapshot, UnpackSettings } from '../../backup/restore/recovered-snapshot.js';
 import { type BackupTarget, backupTargets } from '../../backup/stores/backup-location.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
+import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { SnapshotFile } from '../../files/snapshots/snapshot-save.js';
 import { ClusterSource } from '../cluster-source.js';
 import type { DatabaseSourceOptions } from '../database-source.js';

@@ -6,8 +6,8 @@ import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { readStream } from '../../../base/platform/files/places.js';
 import { ToolError } from '../../../base/tool-error.js';
+import { MAX_UNPACKED_BYTES } from '../../archives/refusal.js';
 import type { UnpackSettings } from '../../backup/restore/recovered-snapshot.js';
-import { MAX_UNPACKED_BYTES } from '../../backup/unpacking/refusal.js';
 
 /**
  * Copies a pipe, a device or standard input into a file in `directory`, and returns its path. A

@@ -4,10 +4,10 @@ import { isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { readBytes } from '../../../base/platform/files/whole-file.js';
+import { isLatest, type RecoveryTarget } from '../../../base/recovery-target.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { backupOf, isBackupName } from '../../backup/manifest.js';
-import { isLatest, type RecoveryTarget } from '../../backup/recovery-target.js';
 import { DatabaseNotFoundError, databasePath } from '../../files/database/database.js';
+import { backupOf, isBackupName } from '../../stores/file-names.js';
 import { isEndpoint } from '../endpoint-text.js';
 
 /*

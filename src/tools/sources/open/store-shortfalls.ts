@@ -1,5 +1,5 @@
+import type { RecoveryTarget } from '../../../base/recovery-target.js';
 import { laterOrphan, lostEndWarning } from '../../backup/inventory.js';
-import type { RecoveryTarget } from '../../backup/recovery-target.js';
 import type { Chain } from '../../backup/segments/chain.js';
 import { millisOfName } from '../../backup/segments/segment.js';
 import type { BackupTarget } from '../../backup/stores/backup-location.js';

@@ -1,6 +1,6 @@
+import type { RecoveryTarget } from '../../../base/recovery-target.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { backupError } from '../../backup/backup-error.js';
-import type { RecoveryTarget } from '../../backup/recovery-target.js';
 import { storedChains, withTimelines } from '../../backup/restore/recovered-snapshot.js';
 import { choiceWarnings } from '../../backup/restore/restore-advice.js';
 import { planRecovery } from '../../backup/segments/recovery-plan.js';

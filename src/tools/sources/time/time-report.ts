@@ -1,4 +1,4 @@
-import type { RecoveryTarget } from '../../backup/recovery-target.js';
+import type { RecoveryTarget } from '../../../base/recovery-target.js';
 import { isJoined } from '../abilities.js';
 import type { KeySource, TimesRequest } from '../source.js';
 import { type SourceState, stateOf } from '../source-diff.js';

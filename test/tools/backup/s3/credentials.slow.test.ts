@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
-import { openStore } from '../../../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../../../src/tools/stores/open-store.js';
 import { isolateFromAws, setVariables } from '../../../support/aws-isolation.js';
 import {
   type MockBucket,

@@ -5,7 +5,7 @@ import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { runBackup } from '../../../../src/tools/backup/making/run-backup.js';
 import { removeExpired } from '../../../../src/tools/backup/retention/prune.js';
-import type { BackupStore } from '../../../../src/tools/backup/store.js';
+import type { BackupStore } from '../../../../src/tools/stores/store.js';
 import { isolateFromAws } from '../../../support/aws-isolation.js';
 import { snapshotImage, sourceOf } from '../support.js';
 import { type Fault, mockBucket, type Operation, refuse } from './mock-bucket.js';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { expect, it, onTestFinished } from 'vitest';
 import { proxyForUrl } from '../../../../src/client/proxy.js';
-import { openStore } from '../../../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../../../src/tools/stores/open-store.js';
 import { isolateFromAws, setVariables } from '../../../support/aws-isolation.js';
 import { TestAuthority } from '../../../support/certificates.js';
 import { listenOnLoopback } from '../../../support/loopback.js';

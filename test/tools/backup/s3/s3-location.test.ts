@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseS3Location } from '../../../../src/tools/backup/s3/s3-location.js';
+import { parseS3Location } from '../../../../src/tools/stores/s3/s3-location.js';
 import { isolateFromAws } from '../../../support/aws-isolation.js';
 
 isolateFromAws();

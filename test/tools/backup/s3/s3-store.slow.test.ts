@@ -1,7 +1,7 @@
 import { createServer, connect as openSocket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
-import { claimName } from '../../../../src/tools/backup/claims.js';
+import { claimName } from '../../../../src/tools/stores/claims.js';
 import { isolateFromAws } from '../../../support/aws-isolation.js';
 import { listenOnLoopback, refusingAddress } from '../../../support/loopback.js';
 import {

@@ -2,9 +2,9 @@ import { tmpdir } from 'node:os';
 import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
 import type { Clock } from '../../../../src/base/platform/time/clock.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
-import type { BucketOptions } from '../../../../src/tools/backup/bucket/bucket.js';
-import { openS3Store } from '../../../../src/tools/backup/s3/open-s3-store.js';
-import type { BackupStore } from '../../../../src/tools/backup/store.js';
+import type { BucketOptions } from '../../../../src/tools/stores/bucket/bucket.js';
+import { openS3Store } from '../../../../src/tools/stores/s3/open-s3-store.js';
+import type { BackupStore } from '../../../../src/tools/stores/store.js';
 import { S3_KEYS } from '../../../support/s3-server.js';
 
 /** Opens a bucket with the keys of the test server and without AWS files. */

@@ -3,7 +3,7 @@ import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { Client } from '../../../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
-import { BackupKeyError } from '../../../../src/tools/backup/encryption/encryption-keys.js';
+import { BackupKeyError } from '../../../../src/tools/encryption/encryption-keys.js';
 import { fileHashKv } from '../../../../src/tools/files/keys/file-hash-kv.js';
 import { SEED } from '../../../support/scale.js';
 import { seededRandom } from '../../../support/seeded-random.js';

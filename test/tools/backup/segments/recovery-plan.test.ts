@@ -2,8 +2,8 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
 import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
+import type { RecoveryTarget } from '../../../../src/base/recovery-target.js';
 import type { Manifest } from '../../../../src/tools/backup/manifest.js';
-import type { RecoveryTarget } from '../../../../src/tools/backup/recovery-target.js';
 import { chainOf } from '../../../../src/tools/backup/segments/chain.js';
 import { OpenSegment } from '../../../../src/tools/backup/segments/open-segment.js';
 import { planRecovery } from '../../../../src/tools/backup/segments/recovery-plan.js';
@@ -13,7 +13,7 @@ import {
   publishSegment,
 } from '../../../../src/tools/backup/segments/segment-store.js';
 import { verifyChanges } from '../../../../src/tools/backup/segments/stored-changes.js';
-import { DirectoryStore } from '../../../../src/tools/backup/stores/directory-store.js';
+import { DirectoryStore } from '../../../../src/tools/stores/directory-store.js';
 import { keyRow } from '../../files/support.js';
 
 const START = Date.UTC(2026, 0, 31);

@@ -1,13 +1,9 @@
 import { join } from 'node:path';
 import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
+import type { RecoveryTarget } from '../../../../src/base/recovery-target.js';
 import type { Client } from '../../../../src/client/client.js';
-import type {
-  DecryptionKeys,
-  EncryptionKeys,
-} from '../../../../src/tools/backup/encryption/encryption-keys.js';
 import { runBackup } from '../../../../src/tools/backup/making/run-backup.js';
-import type { RecoveryTarget } from '../../../../src/tools/backup/recovery-target.js';
 import { Follower } from '../../../../src/tools/backup/segments/follower.js';
 import type { FollowerEvent } from '../../../../src/tools/backup/segments/follower-options.js';
 import { rebuildDatabase } from '../../../../src/tools/backup/segments/rebuild-database.js';
@@ -16,8 +12,12 @@ import {
   type RecoveryPlan,
 } from '../../../../src/tools/backup/segments/recovery-plan.js';
 import { memberSource } from '../../../../src/tools/backup/snapshot-source.js';
-import { DirectoryStore } from '../../../../src/tools/backup/stores/directory-store.js';
 import { unpackBackup } from '../../../../src/tools/backup/unpacking/unpack.js';
+import type {
+  DecryptionKeys,
+  EncryptionKeys,
+} from '../../../../src/tools/encryption/encryption-keys.js';
+import { DirectoryStore } from '../../../../src/tools/stores/directory-store.js';
 import { SimulatedFs } from '../../../support/simulated-fs.js';
 import { readChains } from '../support.js';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseAzureLocation } from '../../../../src/tools/backup/azure/azure-location.js';
+import { parseAzureLocation } from '../../../../src/tools/stores/azure/azure-location.js';
 
 const hostOf = (url: string, AZURE_STORAGE_SERVICE_ENDPOINT: string): string =>
   parseAzureLocation(url, { AZURE_STORAGE_SERVICE_ENDPOINT }).endpoint.host;

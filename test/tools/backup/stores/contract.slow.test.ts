@@ -14,14 +14,14 @@ import BackupRun from '../../../../src/commands/backup/run.js';
 import BackupVerify from '../../../../src/commands/backup/verify.js';
 import History from '../../../../src/commands/history.js';
 import { startEtcd } from '../../../../src/testing.js';
-import { openAzureStore } from '../../../../src/tools/backup/azure/open-azure-store.js';
-import type { BucketOptions } from '../../../../src/tools/backup/bucket/bucket.js';
-import { claimName } from '../../../../src/tools/backup/claims.js';
-import { openGoogleStore } from '../../../../src/tools/backup/google/open-google-store.js';
-import { openS3Store } from '../../../../src/tools/backup/s3/open-s3-store.js';
 import { parseSegment } from '../../../../src/tools/backup/segments/segment.js';
-import type { BackupStore } from '../../../../src/tools/backup/store.js';
-import { openStore } from '../../../../src/tools/backup/stores/open-store.js';
+import { openAzureStore } from '../../../../src/tools/stores/azure/open-azure-store.js';
+import type { BucketOptions } from '../../../../src/tools/stores/bucket/bucket.js';
+import { claimName } from '../../../../src/tools/stores/claims.js';
+import { openGoogleStore } from '../../../../src/tools/stores/google/open-google-store.js';
+import { openStore } from '../../../../src/tools/stores/open-store.js';
+import { openS3Store } from '../../../../src/tools/stores/s3/open-s3-store.js';
+import type { BackupStore } from '../../../../src/tools/stores/store.js';
 import { isolateFromAws, setVariables } from '../../../support/aws-isolation.js';
 import {
   AZURE_ACCOUNT,

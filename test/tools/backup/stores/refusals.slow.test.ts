@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { describe, expect, it } from 'vitest';
-import { openStore } from '../../../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../../../src/tools/stores/open-store.js';
 import { isolateFromAws, setVariables } from '../../../support/aws-isolation.js';
 import { AZURE_ACCOUNT, AZURE_KEY } from '../../../support/cloud-servers.js';
 import { S3_KEYS } from '../../../support/s3-server.js';

@@ -5,9 +5,9 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { withoutPasswords } from '../../../../src/base/platform/process/command-line.js';
 import { isPrivateLine } from '../../../../src/cli/frame/batch/prompt-history.js';
-import { openStore } from '../../../../src/tools/backup/stores/open-store.js';
 import { backupStatus } from '../../../../src/tools/doctor/backup-status.js';
 import { withoutSecrets } from '../../../../src/tools/doctor/collect/settings/secrets.js';
+import { openStore } from '../../../../src/tools/stores/open-store.js';
 import { runLine } from '../../../support/run-command.js';
 
 /** Stands between all other characters of a secret, so that any part of one is noticed. */

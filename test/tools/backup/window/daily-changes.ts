@@ -1,7 +1,7 @@
-import type { EncryptionKeys } from '../../../../src/tools/backup/encryption/encryption-keys.js';
 import { OpenSegment } from '../../../../src/tools/backup/segments/open-segment.js';
 import type { Position } from '../../../../src/tools/backup/segments/segment.js';
 import { SegmentWriter } from '../../../../src/tools/backup/segments/segment-writer.js';
+import type { EncryptionKeys } from '../../../../src/tools/encryption/encryption-keys.js';
 import { keyRow } from '../../files/support.js';
 import { backup, type Listed, timeOf } from './listing.js';
 import type { MemoryStore } from './memory-store.js';

@@ -11,8 +11,8 @@ import { OutcomeRecorder } from '../../../../src/tools/backup/metrics/outcome-re
 import { ChangeTimes } from '../../../../src/tools/backup/segments/change-times.js';
 import type { FollowerEvent } from '../../../../src/tools/backup/segments/follower-options.js';
 import { memberSource } from '../../../../src/tools/backup/snapshot-source.js';
-import { type BackupStore, StoreError } from '../../../../src/tools/backup/store.js';
-import { openStore } from '../../../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../../../src/tools/stores/open-store.js';
+import { type BackupStore, StoreError } from '../../../../src/tools/stores/store.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { PATIENCE_MILLIS } from '../../../support/patience.js';
 import { useOwnTmpdir } from '../../../support/temp-dir.js';

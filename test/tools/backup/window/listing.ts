@@ -1,8 +1,9 @@
 import { type Inventory, inventoryOf } from '../../../../src/tools/backup/inventory.js';
-import { backupName, type Manifest, snapshotFile } from '../../../../src/tools/backup/manifest.js';
+import type { Manifest } from '../../../../src/tools/backup/manifest.js';
 import { markFile } from '../../../../src/tools/backup/segments/marks.js';
 import { segmentFile } from '../../../../src/tools/backup/segments/segment.js';
-import type { StoredFile } from '../../../../src/tools/backup/store.js';
+import { backupName, snapshotFile } from '../../../../src/tools/stores/file-names.js';
+import type { StoredFile } from '../../../../src/tools/stores/store.js';
 
 export const DAY = 24 * 60 * 60 * 1000;
 const START = Date.UTC(2026, 0, 1);

@@ -5,14 +5,14 @@ import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { writeManifest } from '../../../../src/tools/backup/catalog.js';
 import { parseSegment } from '../../../../src/tools/backup/segments/segment.js';
 import { segmentContent } from '../../../../src/tools/backup/segments/segment-content.js';
+import { DirectoryStore } from '../../../../src/tools/stores/directory-store.js';
 import {
   type FileRefusal,
   type StoredFile,
   StoreError,
   type UnpublishedFile,
   writeStored,
-} from '../../../../src/tools/backup/store.js';
-import { DirectoryStore } from '../../../../src/tools/backup/stores/directory-store.js';
+} from '../../../../src/tools/stores/store.js';
 import type { Listed } from './listing.js';
 
 type Operation = 'read' | 'create' | 'remove';

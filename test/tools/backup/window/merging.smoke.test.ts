@@ -1,14 +1,14 @@
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, it } from 'vitest';
 import { mainRevisionOf } from '../../../../src/storage/mvcc/revision-key.js';
-import type { DecryptionKeys } from '../../../../src/tools/backup/encryption/encryption-keys.js';
 import { readInventory } from '../../../../src/tools/backup/inventory.js';
 import type { Chain } from '../../../../src/tools/backup/segments/chain.js';
 import { ChainClock } from '../../../../src/tools/backup/segments/chain-clock.js';
 import { readHistory } from '../../../../src/tools/backup/segments/history.js';
 import { planRecovery } from '../../../../src/tools/backup/segments/recovery-plan.js';
 import { SegmentReader } from '../../../../src/tools/backup/segments/segment-store.js';
-import { writeStored } from '../../../../src/tools/backup/store.js';
+import type { DecryptionKeys } from '../../../../src/tools/encryption/encryption-keys.js';
+import { writeStored } from '../../../../src/tools/stores/store.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { BASE, follower } from './daily-changes.js';
 import { timeOf } from './listing.js';

@@ -15,7 +15,7 @@ import {
 import type { Chain } from '../../../../src/tools/backup/segments/chain.js';
 import { markFile } from '../../../../src/tools/backup/segments/marks.js';
 import { extractFile, indexFile } from '../../../../src/tools/backup/segments/segment-index.js';
-import { writeStored } from '../../../../src/tools/backup/store.js';
+import { writeStored } from '../../../../src/tools/stores/store.js';
 import { backup, DAY, type Listed, listing, nameOf } from './listing.js';
 import { MemoryStore } from './memory-store.js';
 

@@ -1,10 +1,10 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { MINUTE } from '../../../../src/base/period.js';
 import { Client } from '../../../../src/client/client.js';
 import BackupRestore from '../../../../src/commands/backup/restore.js';
 import BackupRun from '../../../../src/commands/backup/run.js';
-import { MINUTE } from '../../../../src/tools/backup/period.js';
 import { sizeLimit } from '../../../../src/tools/backup/restore/fit-quota.js';
 import { ALL_RELEASES, describeReleases } from '../../../support/describe-releases.js';
 import { CHEAP_HASHES, PATIENT_COMMAND } from '../../../support/patience.js';

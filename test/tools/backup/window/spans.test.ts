@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { lengthText, parseLength, without } from '../../../../src/base/period.js';
 import {
   inOrderOfMaking,
   isInFuture,
   laterNames,
 } from '../../../../src/tools/backup/backup-order.js';
 import { clockWarning, laterOrphan } from '../../../../src/tools/backup/inventory.js';
-import { lengthText, parseLength, without } from '../../../../src/tools/backup/period.js';
 import type { Chain } from '../../../../src/tools/backup/segments/chain.js';
 import { planRecovery } from '../../../../src/tools/backup/segments/recovery-plan.js';
 import { historyChanges } from '../../../../src/tools/backup/timelines.js';

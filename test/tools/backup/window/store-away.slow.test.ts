@@ -1,15 +1,15 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { DAY, HOUR, MINUTE } from '../../../../src/base/period.js';
 import { Client } from '../../../../src/client/client.js';
 import BackupRun from '../../../../src/commands/backup/run.js';
 import { startEtcd } from '../../../../src/testing.js';
 import { readInventory } from '../../../../src/tools/backup/inventory.js';
-import { DAY, HOUR, MINUTE } from '../../../../src/tools/backup/period.js';
 import { parseRetention } from '../../../../src/tools/backup/retention/policy.js';
 import { writeMark } from '../../../../src/tools/backup/segments/marks.js';
 import { planRecovery } from '../../../../src/tools/backup/segments/recovery-plan.js';
-import { openStore } from '../../../../src/tools/backup/stores/open-store.js';
+import { openStore } from '../../../../src/tools/stores/open-store.js';
 import { PATIENT_COMMAND } from '../../../support/patience.js';
 import { runCommand } from '../../../support/run-command.js';
 import { startSwitchedLink } from '../../../support/switched-link.js';

@@ -1,11 +1,11 @@
 import CRC32 from 'crc-32';
 import { type Entry, openPromise, type ZipFile } from 'yauzl';
-import { errorMessage } from '../../../base/errors.js';
-import { quoteGo } from '../../../base/go-format.js';
-import { isSystemError } from '../../../base/platform/errno.js';
-import type { Fs } from '../../../base/platform/files/fs.js';
-import { peek } from '../chunks.js';
-import { BackupDamage } from '../damage.js';
+import { peek } from '../../base/chunks.js';
+import { errorMessage } from '../../base/errors.js';
+import { quoteGo } from '../../base/go-format.js';
+import { isSystemError } from '../../base/platform/errno.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { BackupDamage } from './damage.js';
 import { DATABASE_HEAD_BYTES, isDatabaseHead } from './database-head.js';
 import { UnpackRefusal } from './refusal.js';
 

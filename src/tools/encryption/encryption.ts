@@ -1,7 +1,7 @@
 import type { Decrypter } from 'age-encryption';
-import { errorMessage } from '../../../base/errors.js';
-import { oneByOne, startingWith } from '../chunks.js';
-import { BackupDamage } from '../damage.js';
+import { oneByOne, startingWith } from '../../base/chunks.js';
+import { errorMessage } from '../../base/errors.js';
+import { BackupDamage } from '../archives/damage.js';
 import { decryptedPayload } from './age-payload.js';
 import {
   ageIdentity,

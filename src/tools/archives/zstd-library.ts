@@ -3,8 +3,8 @@ import type { Transform } from 'node:stream';
 import { promisify } from 'node:util';
 import zlib from 'node:zlib';
 import type { XXHashAPI } from 'xxhash-wasm';
-import { errorMessage } from '../../../base/errors.js';
-import { ToolError } from '../../../base/tool-error.js';
+import { errorMessage } from '../../base/errors.js';
+import { ToolError } from '../../base/tool-error.js';
 
 /*
  * Chooses an implementation of zstd, and gives all of them the same interface. Node.js has zstd

@@ -1,5 +1,5 @@
-import { humanizeBytes } from '../../../base/go-format.js';
-import { ToolError } from '../../../base/tool-error.js';
+import { humanizeBytes } from '../../base/go-format.js';
+import { ToolError } from '../../base/tool-error.js';
 
 /** Default size limit of a snapshot without a manifest. etcd advises databases of at most 8 GB. */
 export const MAX_UNPACKED_BYTES = 64 * 1024 ** 3;

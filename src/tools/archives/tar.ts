@@ -1,5 +1,5 @@
 import { Header } from 'tar/header';
-import { startingWith } from '../chunks.js';
+import { startingWith } from '../../base/chunks.js';
 
 /*
  * Reads the files of a tar archive. The library decodes the headers. Its own parser skips sparse

@@ -1,9 +1,9 @@
 import { basename, join } from 'node:path';
-import { isPrintable, quoteGo } from '../../../base/go-format.js';
-import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import { suggestionsFor } from '../../../base/suggestions.js';
-import { type BackupStore, StoreError } from '../store.js';
+import { isPrintable, quoteGo } from '../../base/go-format.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { suggestionsFor } from '../../base/suggestions.js';
 import { isBucket } from './open-store.js';
+import { type BackupStore, StoreError } from './store.js';
 
 /*
  * Builds the message for a location that has no backups. The usual cause is a mistyped path or

@@ -1,4 +1,4 @@
-import { BackupDamage } from '../damage.js';
+import { BackupDamage } from './damage.js';
 import { UnpackRefusal } from './refusal.js';
 
 /*

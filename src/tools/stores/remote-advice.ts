@@ -1,5 +1,5 @@
-import { shellWord } from '../../../base/shell-word.js';
-import { shownLocation } from '../../../base/url-secrets.js';
+import { shellWord } from '../../base/shell-word.js';
+import { shownLocation } from '../../base/url-secrets.js';
 
 /** Says how to reach the place that a user has named in the spelling of restic or scp. */
 export function remoteAdvice(location: string): string {

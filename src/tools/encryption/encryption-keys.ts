@@ -1,11 +1,11 @@
 import type { Identity, Recipient } from 'age-encryption';
-import { decodeText, TextError } from '../../../base/decode-text.js';
-import { errorMessage } from '../../../base/errors.js';
-import { isSystemError } from '../../../base/platform/errno.js';
-import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
-import type { Fs } from '../../../base/platform/files/fs.js';
-import { readWhole } from '../../../base/platform/files/whole-file.js';
-import { StoreError } from '../store.js';
+import { decodeText, TextError } from '../../base/decode-text.js';
+import { errorMessage } from '../../base/errors.js';
+import { isSystemError } from '../../base/platform/errno.js';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { readWhole } from '../../base/platform/files/whole-file.js';
+import { StoreError } from '../stores/store.js';
 
 /*
  * Reads and checks the keys for encrypted backups from flags, files and the environment. Backups

@@ -1,16 +1,12 @@
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
+import { chunksOfFile } from '../../../storage/file-chunks.js';
 import { isLmdbFile } from '../../../storage/offline/database.js';
 import { HASH_BYTES, hasTrailingHash, withHash } from '../../../storage/snap/snapshot-checksum.js';
-import { readBboltFile } from '../../files/bbolt/read-bbolt.js';
-import { damagePhrase } from '../../files/database/verify-file.js';
-import {
-  latestRevision,
-  planBump,
-  standbyRevision,
-} from '../../files/snapshot-restore/restored-rows.js';
-import { chunksOfFile } from '../chunks.js';
+import { readBboltFile } from '../bbolt/read-bbolt.js';
+import { damagePhrase } from '../database/verify-file.js';
+import { latestRevision, planBump, standbyRevision } from './restored-rows.js';
 
 /* The second half of a restore for tools that restore a snapshot file themselves, as k3s does. */
 

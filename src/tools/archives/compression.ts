@@ -2,9 +2,9 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createGunzip, gzip, type ZlibOptions } from 'node:zlib';
-import { noteBufferGarbage } from '../../../base/platform/process/buffer-garbage.js';
-import { parallelTasks } from '../../../base/platform/process/thread-pool.js';
-import { inParallel } from '../chunks.js';
+import { inParallel } from '../../base/chunks.js';
+import { noteBufferGarbage } from '../../base/platform/process/buffer-garbage.js';
+import { parallelTasks } from '../../base/platform/process/thread-pool.js';
 import type { Compression } from './compression-kind.js';
 import { zstdCompressor } from './zstd-library.js';
 

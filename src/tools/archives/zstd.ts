@@ -1,13 +1,9 @@
-import { errorMessage } from '../../../base/errors.js';
-import { parallelTasks } from '../../../base/platform/process/thread-pool.js';
-import { inParallel } from '../chunks.js';
-import {
-  frameDecompressor,
-  type StreamDecompressor,
-  streamDecompressor,
-} from '../compression/zstd-library.js';
-import { BackupDamage } from '../damage.js';
+import { inParallel } from '../../base/chunks.js';
+import { errorMessage } from '../../base/errors.js';
+import { parallelTasks } from '../../base/platform/process/thread-pool.js';
+import { BackupDamage } from './damage.js';
 import { type FramePart, frameParts } from './zstd-frames.js';
+import { frameDecompressor, type StreamDecompressor, streamDecompressor } from './zstd-library.js';
 
 /**
  * Decompresses Zstandard as a stream. A file consists of independent *frames*. Short frames, as in

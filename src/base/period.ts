@@ -1,5 +1,5 @@
-import { formatGoMillis, quoteGo } from '../../base/go-format.js';
-import { ToolError } from '../../base/tool-error.js';
+import { formatGoMillis, quoteGo } from './go-format.js';
+import { ToolError } from './tool-error.js';
 
 /*
  * Periods and lengths of time, as retention and the reports of backups use them.

@@ -1,5 +1,5 @@
-import { mapInParallel } from './chunks.js';
-import { backupName, backupOf, manifestFile, snapshotFiles } from './manifest.js';
+import { mapInParallel } from '../../base/chunks.js';
+import { backupName, backupOf, manifestFile, snapshotFiles } from './file-names.js';
 import {
   type BackupStore,
   type Claim,

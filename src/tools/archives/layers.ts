@@ -1,6 +1,6 @@
-import { PACKING_HEAD_BYTES, type Packing, packingOf } from '../../../base/packing.js';
-import { peek } from '../chunks.js';
-import { decompressed } from '../compression/compression.js';
+import { peek } from '../../base/chunks.js';
+import { PACKING_HEAD_BYTES, type Packing, packingOf } from '../../base/packing.js';
+import { decompressed } from './compression.js';
 import { tooLarge, UnpackRefusal } from './refusal.js';
 import { unzstd } from './zstd.js';
 

@@ -6,7 +6,7 @@ import {
   publishedFiles,
   type StoreEntry,
 } from '../claims.js';
-import { backupOf, manifestFile } from '../manifest.js';
+import { backupOf, manifestFile } from '../file-names.js';
 import {
   type BackupStore,
   type Claim,

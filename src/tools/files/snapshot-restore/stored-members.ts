@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import type { Fs } from '../../base/platform/files/fs.js';
-import { decodeMember, type Member } from '../../member/membership/member.js';
-import { rowsOf } from '../../storage/offline/database.js';
-import { openDatabase } from '../files/database/database.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { decodeMember, type Member } from '../../../member/membership/member.js';
+import { rowsOf } from '../../../storage/offline/database.js';
+import { openDatabase } from '../database/database.js';
 
 /*
  * The members of a cluster as its snapshot records them. A restore takes their names and peer URLs

@@ -1,30 +1,9 @@
 import { createHash } from 'node:crypto';
-import type { Fs } from '../../base/platform/files/fs.js';
-import { fileChunks } from '../../storage/file-chunks.js';
 
 /*
- * Helpers for the streams of bytes in which backup files are read and written, and for working on
- * several chunks or files at once with a bounded amount of memory.
+ * Helpers for streams of bytes, and for working on several chunks or files at once with a bounded
+ * amount of memory.
  */
-
-export async function* chunksOfFile(
-  fs: Fs,
-  path: string,
-  report?: (done: number, total: number) => void,
-): AsyncGenerator<Buffer> {
-  const file = await fs.open(path, { read: true });
-  try {
-    const size = await file.size();
-    let done = 0;
-    for await (const chunk of fileChunks(file, size)) {
-      done += chunk.length;
-      report?.(done, size);
-      yield chunk;
-    }
-  } finally {
-    await file.close();
-  }
-}
 
 /** Reads all chunks and returns their SHA-256 in hexadecimal. */
 export async function sha256Of(chunks: AsyncIterable<Uint8Array>): Promise<string> {

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { openPromise } from 'yauzl';
-import type { Fs } from '../../../base/platform/files/fs.js';
-import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import { temporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
-import { chunksOfFile } from '../chunks.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { temporaryDirectory } from '../../base/platform/files/temporary-directory.js';
+import { chunksOfFile } from '../../storage/file-chunks.js';
 import { type Chunks, type Content, openLayers } from './layers.js';
 import { UnpackBudget } from './refusal.js';
 import { type ArchivedFile, tarFiles } from './tar.js';

@@ -1,25 +1,25 @@
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { decodeText, TextError } from '../../../base/decode-text.js';
-import { listText } from '../../../base/list-text.js';
-import { isErrno } from '../../../base/platform/errno.js';
-import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import { readBytes } from '../../../base/platform/files/whole-file.js';
-import { nodeEnvironment } from '../../../base/platform/process/node-environment.js';
-import { nodeRandom } from '../../../base/platform/random/node-random.js';
-import { nodeClock } from '../../../base/platform/time/node-clock.js';
-import { shownLocation } from '../../../base/url-secrets.js';
-import { checkLocalPath } from '../../files/remote-spelling.js';
-import { AZURE_KIND } from '../azure/azure-kind.js';
-import { trustedAuthorities } from '../bucket/authorities.js';
-import type { BucketOptions } from '../bucket/bucket.js';
-import { type BucketKind, urlFormOf } from '../bucket/bucket-kind.js';
-import { ABANDONED_MILLIS } from '../claims.js';
-import { GOOGLE_KIND } from '../google/google-kind.js';
-import { S3_KIND } from '../s3/s3-kind.js';
-import { type BackupStore, StoreLocationError } from '../store.js';
+import { decodeText, TextError } from '../../base/decode-text.js';
+import { listText } from '../../base/list-text.js';
+import { isErrno } from '../../base/platform/errno.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { readBytes } from '../../base/platform/files/whole-file.js';
+import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
+import { nodeRandom } from '../../base/platform/random/node-random.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { shownLocation } from '../../base/url-secrets.js';
+import { checkLocalPath } from '../files/remote-spelling.js';
+import { AZURE_KIND } from './azure/azure-kind.js';
+import { trustedAuthorities } from './bucket/authorities.js';
+import type { BucketOptions } from './bucket/bucket.js';
+import { type BucketKind, urlFormOf } from './bucket/bucket-kind.js';
+import { ABANDONED_MILLIS } from './claims.js';
 import { DirectoryStore } from './directory-store.js';
+import { GOOGLE_KIND } from './google/google-kind.js';
 import { remoteAdvice } from './remote-advice.js';
+import { S3_KIND } from './s3/s3-kind.js';
+import { type BackupStore, StoreLocationError } from './store.js';
 
 /*
  * Turns a location that the user gives into a `BackupStore`, and supplies it with the real file
@@ -36,14 +36,14 @@ interface Cloud extends BucketKind {
 }
 
 const CLOUDS: readonly Cloud[] = [
-  { ...S3_KIND, load: async () => (await import('../s3/open-s3-store.js')).openS3Store },
+  { ...S3_KIND, load: async () => (await import('./s3/open-s3-store.js')).openS3Store },
   {
     ...AZURE_KIND,
-    load: async () => (await import('../azure/open-azure-store.js')).openAzureStore,
+    load: async () => (await import('./azure/open-azure-store.js')).openAzureStore,
   },
   {
     ...GOOGLE_KIND,
-    load: async () => (await import('../google/open-google-store.js')).openGoogleStore,
+    load: async () => (await import('./google/open-google-store.js')).openGoogleStore,
   },
 ];
 

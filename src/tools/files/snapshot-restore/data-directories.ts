@@ -13,15 +13,15 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError, type ToolErrorKind } from '../../../base/tool-error.js';
 import { planCluster } from '../../../member/bootstrap/new-member.js';
 import { parseInitialCluster, parseUrlList } from '../../../protocol/net/urls.js';
-import { verifyMember } from '../../files/members/verify-member.js';
+import { verifyMember } from '../members/verify-member.js';
 import {
   BboltError,
   RestoreError,
   restoreSnapshot,
   SnapshotChecksumError,
   type SnapshotRestoreOptions,
-} from '../../files/snapshot-restore/snapshot-restore.js';
-import { storedMembers } from '../stored-members.js';
+} from './snapshot-restore.js';
+import { storedMembers } from './stored-members.js';
 
 /*
  * The second half of a restore: makes data directories from a snapshot file, for one member or for

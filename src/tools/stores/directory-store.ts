@@ -1,18 +1,18 @@
 import { dirname, join } from 'node:path';
-import { isErrno, isSystemError } from '../../../base/platform/errno.js';
-import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
-import type { Fs } from '../../../base/platform/files/fs.js';
-import { removeIfPresent, WholeFile } from '../../../base/platform/files/whole-file.js';
-import type { Random } from '../../../base/platform/random/random.js';
-import type { Clock } from '../../../base/platform/time/clock.js';
-import { mapInParallel, sha256Of } from '../chunks.js';
+import { mapInParallel, sha256Of } from '../../base/chunks.js';
+import { isErrno, isSystemError } from '../../base/platform/errno.js';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { removeIfPresent, WholeFile } from '../../base/platform/files/whole-file.js';
+import type { Random } from '../../base/platform/random/random.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import {
   ABANDONED_MILLIS,
   type ClaimFiles,
   Claims,
   publishedFiles,
   type StoreEntry,
-} from '../claims.js';
+} from './claims.js';
 import {
   type BackupStore,
   type Claim,
@@ -21,7 +21,7 @@ import {
   type StoredFile,
   StoreError,
   type UnpublishedFile,
-} from '../store.js';
+} from './store.js';
 
 /**
  * Matches the names of files that are being written. These are hidden and have a random part. The

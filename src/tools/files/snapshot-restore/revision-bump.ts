@@ -1,5 +1,3 @@
-import type { RecoveredSnapshot } from './recovered-snapshot.js';
-
 /*
  * A restore takes a cluster back to an earlier revision, but clients such as the Kubernetes API
  * server remember the later ones, and would keep outdated caches. `backup restore --for kubernetes`
@@ -27,12 +25,4 @@ const WRITES_PER_SECOND = 1500;
 export function safeRevisionBump(missed: number, ageMillis: number): number {
   const unknown = (Math.max(0, ageMillis) / 1000) * WRITES_PER_SECOND;
   return STEP * Math.max(1, Math.ceil((missed + unknown) / STEP));
-}
-
-/** Returns the bump for a state that is restored now, from what its store knows of later states. */
-export function revisionBumpFor(snapshot: RecoveredSnapshot, nowMillis: number): number {
-  const { revision, knownRevision, knownMillis, manifest } = snapshot;
-  const missed = revision === undefined ? 0 : Math.max(0, knownRevision - revision);
-  const lastKnownMillis = knownMillis ?? (manifest && Date.parse(manifest.startedAt));
-  return safeRevisionBump(missed, lastKnownMillis === undefined ? 0 : nowMillis - lastKnownMillis);
 }

@@ -1,5 +1,5 @@
-import { looksLikeLmdb } from '../../../storage/backend/lmdb-page.js';
-import { decodeMetaPage, secondMetaOffsets } from '../../../storage/bbolt/meta.js';
+import { looksLikeLmdb } from '../../storage/backend/lmdb-page.js';
+import { decodeMetaPage, secondMetaOffsets } from '../../storage/bbolt/meta.js';
 
 /**
  * How much of a file {@link isDatabaseHead} needs. A database begins with two *meta pages*, which
