@@ -1,39 +1,43 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { PairFiles } from '../src/protocol/tls/server/self-signed.js';
-import { createCertificate, enableAuth } from './access.js';
 import { ageingFigures } from './ageing/ageing-bench.js';
-import { BackupBench } from './backup-bench.js';
-import { ClusterBench } from './cluster-bench.js';
-import { replayFigures, stalledSnapshotFigures, steadyFigures } from './cluster-traffic-bench.js';
-import { CommandBench } from './command-bench.js';
-import { everydayFigures } from './everyday-bench.js';
-import { execFigures } from './exec-bench.js';
-import { FairBench } from './fair-bench.js';
-import { FilesBench } from './files-bench.js';
-import { findFigures } from './find-bench.js';
-import { FlagBench } from './flag-bench.js';
-import { followFigures } from './follow-bench.js';
+import { BackupBench } from './backup/backup-bench.js';
+import { includedFilesFigures } from './backup/included-files-bench.js';
+import { WindowBench } from './backup/window-bench.js';
+import { ClusterBench } from './cluster/cluster-bench.js';
+import {
+  replayFigures,
+  stalledSnapshotFigures,
+  steadyFigures,
+} from './cluster/cluster-traffic-bench.js';
+import { CommandBench } from './commands/command-bench.js';
+import { everydayFigures } from './commands/everyday-bench.js';
+import { execFigures } from './commands/exec-bench.js';
+import { findFigures } from './commands/find-bench.js';
+import { prometheusFigures } from './doctor/prometheus-bench.js';
+import { serverLogFigures } from './doctor/server-log-bench.js';
+import { type Figure, plainFigure, rateFigure } from './figures/results.js';
+import { FilesBench } from './files/files-bench.js';
+import { OfflineBench } from './files/offline-bench.js';
+import { storedStateFigures } from './files/stored-state-bench.js';
 import { footprintFigures } from './footprint/footprint-bench.js';
-import { goClientFigures } from './go-client-bench.js';
-import { includedFilesFigures } from './included-files-bench.js';
-import { largeFigures } from './large-bench.js';
-import { listFigures } from './list-bench.js';
+import { createCertificate, enableAuth } from './harness/access.js';
+import { runLoad } from './harness/load-process.js';
+import type { BenchOptions, ServerKind } from './harness/options.js';
+import type { BenchParts } from './harness/parts.js';
+import { MEBIBYTE } from './harness/rounds.js';
+import { ServerProcess, type ServerProgram } from './harness/server-process.js';
+import type { ToolName } from './harness/tool-process.js';
+import { verifySemantics } from './harness/verify.js';
 import type { LoadResult } from './load/job.js';
-import { runLoad } from './load-process.js';
-import { OfflineBench } from './offline-bench.js';
-import type { BenchOptions, ServerKind } from './options.js';
-import type { BenchParts } from './parts.js';
-import { pastFigures } from './past-bench.js';
-import { prometheusFigures } from './prometheus-bench.js';
-import { type Figure, plainFigure, rateFigure } from './results.js';
-import { MEBIBYTE } from './rounds.js';
-import { serverLogFigures } from './server-log-bench.js';
-import { ServerProcess, type ServerProgram } from './server-process.js';
-import { storedStateFigures } from './stored-state-bench.js';
-import type { ToolName } from './tool-process.js';
-import { verifySemantics } from './verify.js';
-import { WindowBench } from './window-bench.js';
+import { pastFigures } from './past/past-bench.js';
+import { FairBench } from './server/fair-bench.js';
+import { FlagBench } from './server/flag-bench.js';
+import { followFigures } from './server/follow-bench.js';
+import { goClientFigures } from './server/go-client-bench.js';
+import { largeFigures } from './server/large-bench.js';
+import { listFigures } from './server/list-bench.js';
 import {
   cacheWarmUp,
   fillLoad,
@@ -43,7 +47,7 @@ import {
   RATE_WORKLOADS,
   type RateWorkload,
   WORKLOAD_GROUPS,
-} from './workloads.js';
+} from './server/workloads.js';
 
 /** Pause before each run, so that background work of the previous run does not affect it. */
 const PAUSE_MILLIS = 500;
@@ -130,7 +134,7 @@ export class Bench {
     const figures: Figure[] = [];
     const { only, benchmark } = this.#options;
     if (only.includes('apiserver')) {
-      const { apiserverFigures } = await import('./apiserver-bench.js');
+      const { apiserverFigures } = await import('./server/apiserver-bench.js');
       figures.push(...(await apiserverFigures(this.#parts)));
     }
     if (only.includes('go-client') && benchmark !== undefined) {

@@ -2,10 +2,10 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
 import { join } from 'node:path';
 import { Bench, type BenchPrograms } from './bench.js';
-import { type BenchOptions, parseOptions, USAGE } from './options.js';
-import { summarizeProfile } from './profile-summary.js';
-import { detailTable, ratioTable } from './report.js';
-import { type Figure, isMet } from './results.js';
+import { detailTable, ratioTable } from './figures/report.js';
+import { type Figure, isMet } from './figures/results.js';
+import { type BenchOptions, parseOptions, USAGE } from './harness/options.js';
+import { summarizeProfile } from './profiling/profile-summary.js';
 
 /** Runs the benchmark and returns the exit code. */
 export async function main(args: readonly string[], programs: BenchPrograms): Promise<number> {

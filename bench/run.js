@@ -13,7 +13,7 @@ await build({
   entryPoints: {
     main: `${root}bench/main.ts`,
     child: `${root}bench/load/child.ts`,
-    ...(isProfiled ? { server: `${root}bench/profiled-server.ts` } : {}),
+    ...(isProfiled ? { server: `${root}bench/profiling/profiled-server.ts` } : {}),
   },
   outdir,
   outExtension: { '.js': '.mjs' },

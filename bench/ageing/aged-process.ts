@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { GaveUp, until } from '../../test/support/until.js';
-import type { ServerProgram } from '../server-process.js';
+import type { ServerProgram } from '../harness/server-process.js';
 
 const LOG_TAIL = 2_000;
 

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ServerKind } from '../options.js';
-import type { BenchParts } from '../parts.js';
-import { type Figure, plainFigure } from '../results.js';
-import { MEBIBYTE } from '../rounds.js';
+import { type Figure, plainFigure } from '../figures/results.js';
+import type { ServerKind } from '../harness/options.js';
+import type { BenchParts } from '../harness/parts.js';
+import { MEBIBYTE } from '../harness/rounds.js';
 import { ROLES, type Role } from './aged-process.js';
 import { AgeingLoad, TURN_CYCLES } from './ageing-load.js';
 import { type Growth, growthOf, sum } from './growth.js';

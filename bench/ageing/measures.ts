@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { globSync } from 'tinyglobby';
-import { memoryOf } from '../server-process.js';
+import { memoryOf } from '../harness/server-process.js';
 import type { AgedProcess } from './aged-process.js';
 import type { Site } from './site.js';
 

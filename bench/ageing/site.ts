@@ -6,7 +6,7 @@ import { type HttpAnswer, type HttpCall, httpRequest } from '../../src/client/ht
 import { CHEAP_HASHES, PATIENCE_MILLIS, PATIENT_FLAGS } from '../../test/support/patience.js';
 import { stablePort } from '../../test/support/stable-port.js';
 import { type Relay, startRelay } from '../../test/support/tcp-relay.js';
-import type { ServerProgram } from '../server-process.js';
+import type { ServerProgram } from '../harness/server-process.js';
 import { AgedProcess, type Role } from './aged-process.js';
 import { type Holder, Pki } from './pki.js';
 

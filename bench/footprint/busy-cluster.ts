@@ -1,7 +1,7 @@
 import type { Client } from '../../src/client/client.js';
 import { operation } from '../../src/client/transactions.js';
 import { jsonObject } from '../../test/support/kubernetes-objects.js';
-import { settingsOf } from '../past-store.js';
+import { settingsOf } from '../past/past-store.js';
 
 /** Kubernetes compacts every five minutes, so etcd has up to ten minutes of history. */
 const HISTORY_MILLIS = 600_000;

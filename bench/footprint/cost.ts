@@ -1,6 +1,6 @@
 import { Client } from '../../src/client/client.js';
 import { allocatedBytes } from '../../test/support/etcd-allocations.js';
-import type { ServerProcess } from '../server-process.js';
+import type { ServerProcess } from '../harness/server-process.js';
 import { lease } from './busy-cluster.js';
 
 const WRITE_INTERVAL_MILLIS = 100;

@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '../../src/client/client.js';
-import type { BenchParts } from '../parts.js';
-import { type Figure, medianOf, plainFigure } from '../results.js';
-import type { ServerProcess } from '../server-process.js';
+import { type Figure, medianOf, plainFigure } from '../figures/results.js';
+import type { BenchParts } from '../harness/parts.js';
+import type { ServerProcess } from '../harness/server-process.js';
 import { fillCluster, type Incident } from './busy-cluster.js';
 import { type Cost, costOf, SLOW_MILLIS } from './cost.js';
 import { ROWS, type Row, SNAPSHOT_ROW } from './rows.js';

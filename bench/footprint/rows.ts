@@ -5,10 +5,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '../../src/client/client.js';
 import { readInventory } from '../../src/tools/backup/inventory.js';
 import { openStore } from '../../src/tools/stores/open-store.js';
-import type { BenchParts } from '../parts.js';
-import { requireAnswer } from '../past-steps.js';
-import { runTool } from '../tool-process.js';
-import { firstView } from '../ui-first-view.js';
+import type { BenchParts } from '../harness/parts.js';
+import { runTool } from '../harness/tool-process.js';
+import { firstView } from '../harness/ui-first-view.js';
+import { requireAnswer } from '../past/past-steps.js';
 import { DELETED_NAMESPACE, type Incident, writeRoutine } from './busy-cluster.js';
 
 /** Limits of etcd's CPU time, in snapshots. */

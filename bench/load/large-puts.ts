@@ -1,6 +1,6 @@
 import { Client } from '@grpc/grpc-js';
 import { PutRequest, PutResponse } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
-import { clientCredentials, unaryCall } from '../unary-call.js';
+import { clientCredentials, unaryCall } from '../harness/unary-call.js';
 import { CpuMeter } from './cpu-time.js';
 import type { LargePutJob, LoadResult } from './job.js';
 import { Latencies } from './latencies.js';

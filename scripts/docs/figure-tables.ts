@@ -1,4 +1,4 @@
-import type { Figure } from '../../bench/results.js';
+import type { Figure } from '../../bench/figures/results.js';
 import { table } from './markdown.js';
 
 /** Figures that differ by less than this factor are within the noise of a run. */

@@ -3,8 +3,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import type { BenchOptions } from '../../bench/options.js';
-import type { Figure } from '../../bench/results.js';
+import type { Figure } from '../../bench/figures/results.js';
+import type { BenchOptions } from '../../bench/harness/options.js';
 import { figureTable, footprintTable, withFigures } from './figure-tables.js';
 import { withHeadlines } from './headline-figures.js';
 

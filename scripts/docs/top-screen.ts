@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { execa } from 'execa';
-import { ServerProcess } from '../../bench/server-process.js';
+import { ServerProcess } from '../../bench/harness/server-process.js';
 import { Client } from '../../src/client/client.js';
 
 /** The writers: a prefix, the number of its keys, the size of a value, and the pause in ms. */

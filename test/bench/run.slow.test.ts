@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
-import type { Figure } from '../../bench/results.js';
+import type { Figure } from '../../bench/figures/results.js';
 import { hasRealEtcd } from '../support/real-etcd.js';
 import { REAL_ETCD } from '../support/real-programs.js';
 import { tempDir } from '../support/temp-dir.js';
