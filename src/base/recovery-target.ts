@@ -11,3 +11,10 @@ export interface RecoveryTarget {
 export function isLatest({ revision, timeMillis, timeline }: RecoveryTarget): boolean {
   return revision === undefined && timeMillis === undefined && timeline === undefined;
 }
+
+/** The words of the running restore, which a refusal repeats. They are not quoted. */
+export interface RestoreWords {
+  readonly command: readonly string[];
+  /** The flags that name the decryption keys. */
+  readonly keyFlags: readonly string[];
+}

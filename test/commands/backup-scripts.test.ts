@@ -7,7 +7,7 @@ import BackupRun from '../../src/commands/backup/run.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
 import Get from '../../src/commands/get.js';
 import { writeManifest } from '../../src/tools/backup/catalog.js';
-import { locationIn } from '../../src/tools/backup/stores/backup-location.js';
+import { locationIn } from '../../src/tools/stores/locations.js';
 import { openStore } from '../../src/tools/stores/open-store.js';
 import { writeStored } from '../../src/tools/stores/store.js';
 import { PATIENT_COMMAND } from '../support/patience.js';

@@ -21,9 +21,9 @@ import {
 } from '../../tools/backup/restore/pod-member.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
 import { restoreFiles } from '../../tools/backup/restore/restore-files.js';
-import { locationIn } from '../../tools/backup/stores/backup-location.js';
 import type { DecryptionKeys } from '../../tools/encryption/encryption-keys.js';
 import { hasMember } from '../../tools/files/snapshot-restore/restore-target.js';
+import { locationIn } from '../../tools/stores/locations.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 import { dataDirectoryOf } from '../frame/bases/restore-command.js';

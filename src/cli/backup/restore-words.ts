@@ -1,4 +1,4 @@
-import type { RestoreWords } from '../../tools/backup/timelines/reset.js';
+import type { RestoreWords } from '../../base/recovery-target.js';
 import type { UnpackFlags } from '../sources/source-flags.js';
 
 /**

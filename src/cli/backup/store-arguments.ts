@@ -1,8 +1,8 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import { backupError } from '../../tools/backup/backup-error.js';
-import { locationIn, taggedLocation } from '../../tools/backup/stores/backup-location.js';
 import { isBackupName } from '../../tools/stores/file-names.js';
+import { locationIn } from '../../tools/stores/locations.js';
 import { badArguments } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 
@@ -68,6 +68,7 @@ export async function chosenLocation(
     throw badArguments('choose one backup, by its name or with --tag');
   if (name !== undefined) return locationIn(location, name);
   if (tag === '') return location;
+  const { taggedLocation } = await import('../../tools/backup/restore/recovered-snapshot.js');
   return taggedLocation(location, tag, warningsTo(terminal)).catch((error: unknown) => {
     throw backupError(error);
   });

@@ -23,7 +23,7 @@ import { backupError } from '../../tools/backup/backup-error.js';
 import type { Retention } from '../../tools/backup/retention/policy.js';
 import { type Pruned, type PruneSummary, pruneStore } from '../../tools/backup/retention/prune.js';
 import type { Selection } from '../../tools/backup/retention/retention.js';
-import { splitBackupName } from '../../tools/backup/stores/backup-location.js';
+import { splitBackupName } from '../../tools/stores/locations.js';
 import { noBackups } from '../../tools/stores/no-backups.js';
 import { openStore } from '../../tools/stores/open-store.js';
 

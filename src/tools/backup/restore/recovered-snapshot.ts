@@ -5,15 +5,18 @@ import { isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { removeIfPresent } from '../../../base/platform/files/whole-file.js';
-import { isLatest, type RecoveryTarget } from '../../../base/recovery-target.js';
+import { isLatest, type RecoveryTarget, type RestoreWords } from '../../../base/recovery-target.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { BackupDamage } from '../../archives/damage.js';
 import { BackupKeyError, type DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { refuseUnusedDatabase } from '../../files/database/unused-database.js';
 import { manifestFile } from '../../stores/file-names.js';
+import { locationIn } from '../../stores/locations.js';
+import { openStore } from '../../stores/open-store.js';
 import type { BackupStore } from '../../stores/store.js';
+import { withoutDoubtful } from '../doubt.js';
 import { KeyTrial } from '../encryption/key-ids.js';
-import type { Inventory } from '../inventory.js';
+import { type Inventory, readInventory } from '../inventory.js';
 import type { Manifest } from '../manifest.js';
 import { type Chain, completeMillis, furthestOf, revisionFlags } from '../segments/chain.js';
 import { SegmentDamage } from '../segments/continuation.js';
@@ -21,9 +24,11 @@ import { rebuildDatabase } from '../segments/rebuild-database.js';
 import { planRecovery, plansFor, type RecoveryPlan } from '../segments/recovery-plan.js';
 import { SegmentRefusal } from '../segments/segment-store.js';
 import { type BackupTarget, backupTargets } from '../stores/backup-location.js';
+import { requireTagged } from '../tags.js';
 import { Ancestry } from '../timelines/ancestry.js';
+import { clustersOf } from '../timelines/clusters.js';
 import { withFinishedComparisons } from '../timelines/continuity.js';
-import { type RestoreWords, requireNoReset } from '../timelines/reset.js';
+import { requireNoReset } from '../timelines/reset.js';
 import { numberedTimeline, timelinesOf, timelineWith } from '../timelines.js';
 import { unpackBackup } from '../unpacking/unpack.js';
 import {
@@ -247,6 +252,31 @@ export function requireLatest(location: string, state: RecoveryTarget): void {
     'invalid-argument',
     `${location} has no manifest, so no revision or time can be chosen in it`,
   );
+}
+
+/**
+ * Returns the location of the latest backup with a tag.
+ * @throws ToolError if there is none, or it is uncertain which one is meant; StoreError
+ */
+export async function taggedLocation(
+  location: string,
+  tag: string,
+  onWarning: (warning: string) => void,
+): Promise<string> {
+  const { chains, entries } = await readInventory(await openStore(location));
+  const tagged = requireTagged(chains, tag);
+  if (clustersOf(chains).filter((own) => tagged.some((chain) => own.includes(chain))).length > 1) {
+    const hint = 'give the name of the backup instead, which "backup list" shows';
+    throw new ToolError('failed', `backups of several clusters have the tag ${tag}`, { hint });
+  }
+  const { name } = (withoutDoubtful(tagged).at(-1) ?? (tagged.at(-1) as Chain)).manifest;
+  const unknown = entries.findLast((entry) => entry.manifest instanceof Error && entry.name > name);
+  if (unknown !== undefined) {
+    onWarning(
+      `the later backup ${unknown.name} may have this tag too, but its manifest cannot be read`,
+    );
+  }
+  return locationIn(location, name);
 }
 
 /** Returns the backups of a store with the timelines that only the decryption keys tell apart. */

@@ -1,19 +1,15 @@
-import { basename, dirname, sep } from 'node:path';
-import { unescape as percentDecoded } from 'node:querystring';
+import { basename, dirname } from 'node:path';
 import { quoteGo } from '../../../base/go-format.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
-import { backupOf, isBackupName } from '../../stores/file-names.js';
+import { backupOf } from '../../stores/file-names.js';
+import { type FileLocation, objectAt, splitBackupName } from '../../stores/locations.js';
 import { isBucket, isUrl, openStore } from '../../stores/open-store.js';
 import { type BackupStore, StoreError } from '../../stores/store.js';
 import type { CatalogOptions } from '../catalog.js';
-import { withoutDoubtful } from '../doubt.js';
 import { type Inventory, readInventory } from '../inventory.js';
 import { type Manifest, ManifestError } from '../manifest.js';
-import type { Chain } from '../segments/chain.js';
-import { requireTagged } from '../tags.js';
-import { clustersOf } from '../timelines/clusters.js';
 
 /*
  * Works out what the user means by the location given to `backup restore`, `backup verify` or
@@ -21,8 +17,6 @@ import { clustersOf } from '../timelines/clusters.js';
  * backup in a store, or a snapshot that another tool has made, which has no manifest.
  */
 
-/** Splits the URL of a bucket into a prefix, the name behind it, and the options. */
-const NAME_IN_BUCKET = /^(\w+:\/\/[^/?]+\/(?:[^?]*\/)?)([^/?]+)(\?.*)?$/i;
 /** In a bucket, a name with one of these extensions is a file. Any other name may be a prefix. */
 const FILE_EXTENSION = /\.(?:db|gz|zst|age|json)$/i;
 /** Number of files that the message about a place without backups names. */
@@ -81,29 +75,6 @@ export async function backupTargets(
   throw new ToolError('failed', message, others.length === 0 ? {} : { hint });
 }
 
-/** Returns `STORE/NAME`. In the URL of a bucket, the name comes before the options. */
-export function locationIn(store: string, name: string): string {
-  if (!isBucket(store)) return store.endsWith(sep) ? store + name : store + sep + name;
-  return store.replace(/\/?(\?.*)?$/s, (_end, options = '') => `/${name}${options}`);
-}
-
-/**
- * Splits `STORE/NAME`, where NAME is as `backup list` prints it. Returns undefined for any other
- * location, also for a directory or prefix that exists and just has such a name.
- */
-export async function splitBackupName(
-  location: string,
-): Promise<{ readonly store: string; readonly name: string } | undefined> {
-  const place = isBucket(location)
-    ? objectAt(location)
-    : { parent: dirname(location), file: basename(location) };
-  if (place === undefined || !isBackupName(place.file)) return undefined;
-  const exists = isBucket(location)
-    ? (await (await openStore(location)).list()).length > 0
-    : (await nodeFs.stat(location)) !== undefined;
-  return exists ? undefined : { store: place.parent, name: place.file };
-}
-
 async function backupNamedBy(
   location: string,
   index: CatalogOptions['index'],
@@ -113,43 +84,6 @@ async function backupNamedBy(
   const store = await openStore(named.store);
   const file = (await store.list()).find(({ name }) => backupOf(name) === named.name);
   return file && fileTarget({ parent: named.store, file: file.name }, index);
-}
-
-/**
- * Returns the location of the latest backup with a tag.
- * @throws ToolError if there is none, or it is uncertain which one is meant; StoreError
- */
-export async function taggedLocation(
-  location: string,
-  tag: string,
-  onWarning: (warning: string) => void,
-): Promise<string> {
-  const { chains, entries } = await readInventory(await openStore(location));
-  const tagged = requireTagged(chains, tag);
-  if (clustersOf(chains).filter((own) => tagged.some((chain) => own.includes(chain))).length > 1) {
-    const hint = 'give the name of the backup instead, which "backup list" shows';
-    throw new ToolError('failed', `backups of several clusters have the tag ${tag}`, { hint });
-  }
-  const { name } = (withoutDoubtful(tagged).at(-1) ?? (tagged.at(-1) as Chain)).manifest;
-  const unknown = entries.findLast((entry) => entry.manifest instanceof Error && entry.name > name);
-  if (unknown !== undefined) {
-    onWarning(
-      `the later backup ${unknown.name} may have this tag too, but its manifest cannot be read`,
-    );
-  }
-  return locationIn(location, name);
-}
-
-/** A file, and the location of its store. */
-interface FileLocation {
-  readonly parent: string;
-  readonly file: string;
-}
-
-/** Returns the object that the URL of a bucket names, unless the URL ends with a slash. */
-function objectAt(location: string): FileLocation | undefined {
-  const [, parent = '', name, options = ''] = NAME_IN_BUCKET.exec(location) ?? [];
-  return name === undefined ? undefined : { parent: parent + options, file: percentDecoded(name) };
 }
 
 /** @throws StoreError, unless the object is just missing */

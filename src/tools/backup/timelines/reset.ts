@@ -1,5 +1,6 @@
 import { counted } from '../../../base/counted.js';
 import { isoText } from '../../../base/period.js';
+import type { RestoreWords } from '../../../base/recovery-target.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { Manifest } from '../manifest.js';
@@ -130,13 +131,6 @@ export function resetAdvice(
     choice('the latest state', emptied),
     `if the cluster was emptied on purpose:\n  ${line(verify)} --accept-reset`,
   ].join('\n');
-}
-
-/** The words of the running restore, which a refusal repeats. They are not quoted. */
-export interface RestoreWords {
-  readonly command: readonly string[];
-  /** The flags that name the decryption keys. */
-  readonly keyFlags: readonly string[];
 }
 
 /** @throws ToolError if the latest state of a store is that of a cluster that came back empty */
