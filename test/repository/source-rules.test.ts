@@ -156,7 +156,8 @@ describe('the source files', () => {
     const used = files
       .filter((file) => isBelow(file, ['src/server/']))
       .flatMap(({ imports }) => imports.map(({ target }) => target));
-    const forbidden = /^src\/tools\/(?!(archives|stores|encryption|backup)\/|past\/backlog\.ts)/;
+    const forbidden =
+      /^src\/tools\/(?!(archives|stores|encryption|backup)\/|files\/snapshots\/snapshot-source\.ts|past\/backlog\.ts)/;
     expect(used.filter((target) => forbidden.test(target))).toEqual([]);
   });
 

@@ -11,3 +11,7 @@ export function backupFailure(error: unknown): unknown {
   if (!(error instanceof RpcError)) return toolFailure(backupError(error));
   return callFailure(error, ExitCode.Interrupted, (text) => `the snapshot was cut off: ${text}`);
 }
+
+export function failBackup(error: unknown): never {
+  throw backupFailure(error);
+}

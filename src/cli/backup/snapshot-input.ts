@@ -2,10 +2,7 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { modifiedMillisOf } from '../../base/platform/files/places.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { ToolError } from '../../base/tool-error.js';
-import {
-  type CheckedSnapshot,
-  checkSnapshotFile,
-} from '../../tools/backup/making/snapshot-import.js';
+import type { Origin, SnapshotFile } from '../../tools/backup/making/back-up.js';
 import { BackupKeyError } from '../../tools/encryption/encryption-keys.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import {
@@ -16,7 +13,7 @@ import {
 import { badArguments } from '../exit.js';
 
 /** The snapshot file of `backup run --from`. It is unpacked into a temporary directory. */
-export class SnapshotInput {
+export class SnapshotInput implements Origin {
   readonly #location: string;
   readonly #givenMillis: number | undefined;
   readonly #options: SourceOptions;
@@ -30,7 +27,7 @@ export class SnapshotInput {
   }
 
   /** @throws CommandFailure, ToolError, ErrnoException */
-  async open(): Promise<CheckedSnapshot> {
+  async open(): Promise<SnapshotFile> {
     const location = this.#location;
     const isOther = location.includes('://') || (await isEndpoint(nodeFs, location));
     if (isOther || (await nodeFs.stat(location))?.isDirectory) {
@@ -45,10 +42,8 @@ export class SnapshotInput {
     try {
       const source = await openSource({ ...this.#options, location, isBackup: true });
       this.#source = source;
-      return await checkSnapshotFile(await source.path(), {
-        ...clues,
-        manifest: source.backup?.manifest,
-      });
+      const named = (error: unknown): unknown => source.named(error);
+      return { ...clues, path: await source.path(), manifest: source.backup?.manifest, named };
     } catch (error) {
       if (!(error instanceof ToolError && error.cause instanceof BackupKeyError))
         throw this.#source?.named(error) ?? error;

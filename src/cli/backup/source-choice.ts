@@ -5,14 +5,14 @@ import {
   chooseMember,
   type SnapshotPart,
   type SnapshotSource,
-} from '../../tools/backup/snapshot-source.js';
+} from '../../tools/files/snapshots/snapshot-source.js';
 import { withSnapshotHint } from '../cluster/snapshot-refusal.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { callFailure, type Session } from '../frame/connection/session.js';
 
 /*
  * Chooses the member that `backup run` and `backup follow` take a snapshot from.
- * `tools/backup/snapshot-source.ts` makes the choice. This file gives it the command's connections,
+ * `tools/files/snapshots/snapshot-source.ts` makes the choice. This file gives it the command's connections,
  * and turns the failure of each endpoint into a message and an exit code.
  */
 

@@ -1,6 +1,6 @@
 import { isoText, lengthText, type Period, totalMillis } from '../../base/period.js';
+import type { ListedSpan, Restorable } from '../../tools/backup/listing/list-backups.js';
 import type { WindowCheck } from '../../tools/backup/restore/check-backups.js';
-import { gapText, keySpans, type Span } from '../../tools/backup/spans.js';
 
 /*
  * Prints what a store can restore, for `backup list` and `backup verify --window`. A *span* is a
@@ -12,7 +12,7 @@ const COLUMNS = ['RESTORABLE FROM', 'UNTIL', 'REVISIONS', 'GAP BEFORE'];
 /** The text lists only this many of the latest untimed periods. The JSON output has all of them. */
 const SHOWN_UNTIMED = 5;
 
-export function spanJson(span: Span, nowMillis = span.untilMillis): object {
+export function spanJson(span: ListedSpan): object {
   const periodJson = ({ fromMillis, untilMillis }: Period) => ({
     from: isoText(fromMillis),
     until: isoText(untilMillis),
@@ -24,10 +24,10 @@ export function spanJson(span: Span, nowMillis = span.untilMillis): object {
     from_revision: span.fromRevision,
     to_revision: span.toRevision,
     untimed: span.untimed.map(periodJson),
-    backups: span.chains.map(({ manifest }) => manifest.name),
-    keys: keySpans(span, nowMillis).map((part) => ({
+    backups: span.backups,
+    keys: span.parts.map((part) => ({
       key: part.key,
-      key_ids: part.chains[0]?.manifest.key_ids ?? [],
+      key_ids: part.keyIds,
       ...periodJson(part),
       from_revision: part.fromRevision,
       to_revision: part.toRevision,
@@ -36,28 +36,21 @@ export function spanJson(span: Span, nowMillis = span.untilMillis): object {
 }
 
 export function spansText(
-  spans: readonly Span[],
-  nowMillis: number,
+  spans: readonly ListedSpan[],
   layout: (heads: string[], rows: string[][]) => string,
 ): string {
   if (spans.length === 0) return 'Nothing can be restored.\n';
-  const hasKeys = spans.some(({ chains }) => chains.some(({ manifest }) => manifest.key_ids));
-  const rows = spans.flatMap((span, at) => {
-    const before = spans[at - 1];
-    const gap = before === undefined ? '' : gapText(before, span);
-    if (!hasKeys) return [[...cells(span), gap]];
+  const hasKeys = spans.some((span) => span.hasKeys);
+  const rows = spans.flatMap((span) => {
+    if (!hasKeys) return [[...cells(span), span.gap]];
     // If parts of a span need different decryption keys, each part gets a line of its own.
-    return keySpans(span, nowMillis).map((part, n) => [
-      ...cells(part),
-      n === 0 ? gap : '',
-      part.key,
-    ]);
+    return span.parts.map((part, n) => [...cells(part), n === 0 ? span.gap : '', part.key]);
   });
   const table = layout(hasKeys ? [...COLUMNS, 'KEY'] : COLUMNS, rows);
   return table + untimedText(spans.flatMap(({ untimed }) => untimed));
 }
 
-function cells({ fromMillis, untilMillis, fromRevision, toRevision }: Span): string[] {
+function cells({ fromMillis, untilMillis, fromRevision, toRevision }: Restorable): string[] {
   return [isoText(fromMillis), isoText(untilMillis), `${fromRevision} to ${toRevision}`];
 }
 
@@ -79,7 +72,7 @@ function untimedText(untimed: readonly Period[]): string {
 
 export function windowJson({ state, problems, span, earlier }: WindowCheck): string {
   const met = state === 'unreadable' ? null : state === 'sound';
-  const earlier_spans = earlier.length === 0 ? undefined : earlier.map((each) => spanJson(each));
+  const earlier_spans = earlier.length === 0 ? undefined : earlier.map(spanJson);
   const window = { met, problems, ...(span && spanJson(span)), earlier_spans };
   return `${JSON.stringify({ window })}\n`;
 }
@@ -91,13 +84,13 @@ export function windowText({ state, problems, span, earlier }: WindowCheck): str
   const result = state === 'sound' ? 'met' : 'not checked, only listed';
   return [
     `window: ${result}, from ${from} until ${isoText(span.untilMillis)} (revision ${span.toRevision})\n`,
-    ...earlier.map((before, at) => pauseText(before, spans[at + 1] as Span)),
+    ...earlier.map((before, at) => pauseText(before, spans[at + 1] as Restorable)),
     untimedText(spans.flatMap(({ untimed }) => untimed)),
   ].join('');
 }
 
 /** Nothing tells whether the cluster was down between two timelines, or only its backup. */
-function pauseText({ untilMillis }: Span, { fromMillis, timeline }: Span): string {
+function pauseText({ untilMillis }: Restorable, { fromMillis, timeline }: Restorable): string {
   if (fromMillis <= untilMillis) return '';
   return `Nothing was backed up from ${isoText(untilMillis)} to ${isoText(fromMillis)}, when timeline ${timeline} began.\n`;
 }

@@ -1,4 +1,4 @@
-import { type BackupStatus, backupStatus } from '../../tools/doctor/backup-status.js';
+import { type BackupStatus, backupStatus } from '../../tools/backup/listing/backup-status.js';
 import type { Facts } from '../../tools/doctor/facts.js';
 import type { Session } from '../frame/connection/session.js';
 

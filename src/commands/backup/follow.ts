@@ -1,27 +1,30 @@
 import { offerNativeCrc32c } from '../../base/crc32c.js';
 import { valueFlag } from '../../base/flags/declaration.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
-import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { contextOf, onlyStoreOf } from '../../cli/backup/backup-context.js';
-import { openDestination } from '../../cli/backup/backup-destination.js';
+import { destinationOf } from '../../cli/backup/backup-destination.js';
+import { backupFailure } from '../../cli/backup/backup-failure.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
-import { followerClient, followerFailure } from '../../cli/backup/follower-client.js';
 import { INCLUDE_FLAGS } from '../../cli/backup/include-flags.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
-import { filesText, savedText } from '../../cli/backup/saved-text.js';
+import { eventText } from '../../cli/backup/run-report.js';
 import { chooseSource } from '../../cli/backup/source-choice.js';
 import { QUIET_FLAG } from '../../cli/backup/store-arguments.js';
-import { badArguments } from '../../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { callFailure } from '../../cli/frame/connection/session.js';
 import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
 import { ENCRYPTION_FLAGS } from '../../cli/sources/key-flags.js';
+import { RpcError } from '../../protocol/proto/errors.js';
 import { compressionOf } from '../../tools/archives/compression-kind.js';
-import { followBackups, requireAllRevisions } from '../../tools/backup/making/follow-backups.js';
-import { OutcomeRecorder } from '../../tools/backup/metrics/outcome-recorder.js';
-import type { FollowerEvent } from '../../tools/backup/segments/follower-options.js';
+import {
+  type FollowerEvent,
+  followCluster,
+  GaveUpError,
+} from '../../tools/backup/making/follow-cluster.js';
 import type { BackupStore } from '../../tools/stores/store.js';
 
 const FLAGS = {
@@ -82,59 +85,39 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     this.requireFormat();
     const retention = retentionOf(flags);
     offerNativeCrc32c(loadNativeCrc32c);
-    const metrics = new OutcomeRecorder(flags['metrics-file'], (problem) => this.#log(problem));
-    await this.withSession(async (session) => {
-      try {
-        const { store, keys, inclusion } = await openDestination(flags, context, this.terminal);
-        const { client, chooseMember } = await followerClient(session, (warning) =>
-          this.#log(`Warning: ${warning}`),
-        );
-        requireAllRevisions((await client.maintenance.status(session.deadline())).follow);
-        await followBackups({
-          client,
-          chooseMember,
-          store,
-          clock: nodeClock,
-          keys,
-          inclusion,
-          compression: compressionOf(flags.compression),
-          retention,
-          metrics,
-          environment: this.terminal.environment,
-          connect: () => {
-            const own = session.another();
-            return { source: () => chooseSource(own), close: () => own.close() };
-          },
-          callOptions: () => session.deadline(),
-          intervalMillis: flags.interval,
-          giveUpMillis: flags['give-up-after'],
-          onEvent: (event) => this.#tell(event, store),
-          signal: abortedBySignals(),
-        });
-      } catch (error) {
-        metrics.record('follow', undefined);
+    await this.withSession((session) =>
+      followCluster(session, {
+        destination: destinationOf(flags, context, this.terminal),
+        compression: compressionOf(flags.compression),
+        retention,
+        metricsFile: flags['metrics-file'],
+        environment: this.terminal.environment,
+        connect: () => {
+          const own = session.another();
+          return { source: () => chooseSource(own), close: () => own.close() };
+        },
+        intervalMillis: flags.interval,
+        giveUpMillis: flags['give-up-after'],
+        stopSignal: abortedBySignals,
+        onEvent: (event, store) => this.#tell(event, store),
+        onMetricsProblem: (problem) => this.terminal.error(`${problem}\n`),
+      }).catch((error: unknown) => {
         throw followerFailure(error);
-      } finally {
-        await metrics.flush();
-      }
-    });
-  }
-
-  #log(line: string): void {
-    this.terminal.error(`${line}\n`);
+      }),
+    );
   }
 
   #tell(event: FollowerEvent, store: BackupStore): void {
     if (event.kind === 'problem') {
-      this.#log(event.problem);
+      this.terminal.error(`${event.problem}\n`);
     } else if (this.requireFormat() === 'json') {
       this.terminal.out(`${JSON.stringify(event)}\n`);
     } else if (this.parsedArguments.flags.quiet) {
       return;
     } else if (event.kind === 'backup') {
-      this.terminal.out(savedText(store, event.manifest));
+      this.terminal.out(eventText({ ...event, kind: 'saved' }, store));
     } else if (event.kind === 'files') {
-      this.terminal.out(filesText(event));
+      this.terminal.out(eventText(event, store));
     } else if (event.kind === 'following') {
       this.terminal.out(`Storing all changes after revision ${event.revision}\n`);
     } else if (event.kind === 'pruned') {
@@ -142,4 +125,18 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
       this.terminal.out(`Removed ${what} ${event.backup}: ${event.reason}\n`);
     }
   }
+}
+
+/**
+ * Returns the failure with which `backup follow` ends. If it has given up after a long outage, the
+ * exit code is that of the error which caused the outage.
+ */
+function followerFailure(error: unknown): unknown {
+  const cause = error instanceof GaveUpError ? error.cause : error;
+  const failure =
+    cause instanceof RpcError ? callFailure(cause, ExitCode.BadConnection) : backupFailure(cause);
+  if (!(error instanceof GaveUpError)) return failure;
+  const exitCode = failure instanceof CommandFailure ? failure.exitCode : ExitCode.Error;
+  const hint = '--give-up-after sets how long backup follow keeps trying';
+  return new CommandFailure(exitCode, error.message, { cause, hint });
 }

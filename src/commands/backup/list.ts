@@ -1,13 +1,8 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { parseLength } from '../../base/period.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
-import { backupFailure } from '../../cli/backup/backup-failure.js';
-import {
-  backupsJson,
-  backupsText,
-  storeWarnings,
-  timelineLines,
-} from '../../cli/backup/list-report.js';
+import { failBackup } from '../../cli/backup/backup-failure.js';
+import { backupJson, backupsText } from '../../cli/backup/list-report.js';
 import { spanJson, spansText } from '../../cli/backup/span-report.js';
 import { STORE_FLAG, storeArguments, warningsTo } from '../../cli/backup/store-arguments.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
@@ -16,10 +11,7 @@ import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { columns } from '../../cli/output/columns.js';
 import { table } from '../../cli/output/table-printer.js';
-import { type Inventory, readInventory } from '../../tools/backup/inventory.js';
-import { windowProblems } from '../../tools/backup/window.js';
-import { noBackups } from '../../tools/stores/no-backups.js';
-import { openStore } from '../../tools/stores/open-store.js';
+import { type Listing, listBackups } from '../../tools/backup/listing/list-backups.js';
 
 const FLAGS = {
   spans: boolFlag('list only the ranges available for point-in-time recovery'),
@@ -61,49 +53,23 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
     this.requireFormat();
     const maxAgeMillis =
       flags['max-age'] === '' ? undefined : parseLength(flags['max-age'], '--max-age');
-    const inventory = await this.#read(location).catch((error: unknown) => {
-      throw backupFailure(error);
-    });
-    await this.#print(inventory, flags.spans);
-    if (maxAgeMillis === undefined) return;
-    const demand = { windowMillis: 0, maxAgeMillis };
-    const [problem] = windowProblems(inventory, demand);
+    const listing = await listBackups(location, warningsTo(this.terminal)).catch(failBackup);
+    await this.#print(listing, flags.spans);
+    const problem = maxAgeMillis === undefined ? undefined : listing.ageProblem(maxAgeMillis);
     if (problem !== undefined) throw new CommandFailure(ExitCode.Error, problem);
   }
 
-  async #print(inventory: Inventory, onlySpans: boolean): Promise<void> {
+  async #print(listing: Listing, onlySpans: boolean): Promise<void> {
     const { format } = this;
-    const { spans, nowMillis } = inventory;
+    const { backups, spans, origins } = listing;
     if (format === 'json') {
-      const lines = onlySpans
-        ? spans.map((span) => spanJson(span, nowMillis))
-        : backupsJson(inventory);
+      const lines = onlySpans ? spans.map(spanJson) : backups.map(backupJson);
       for (const json of lines) await this.write(`${JSON.stringify(json)}\n`);
       return;
     }
     const layout = (heads: string[], rows: string[][]): string =>
       format === 'table' ? table(heads, rows).toString() : columns([heads, ...rows]);
-    await this.write(
-      onlySpans ? spansText(spans, nowMillis, layout) : backupsText(inventory, layout),
-    );
-    for (const line of timelineLines(inventory)) this.terminal.error(`${line}\n`);
-  }
-
-  /**
-   * Reads the store, and prints the warnings about it.
-   * @throws CommandFailure if the location has no backups and was probably named by mistake
-   */
-  async #read(location: string): Promise<Inventory> {
-    const store = await openStore(location, warningsTo(this.terminal));
-    const inventory = await readInventory(store);
-    if (inventory.entries.length === 0) {
-      const { message, isUnused } = await noBackups(location, store);
-      if (!isUnused) throw new CommandFailure(ExitCode.Error, message);
-      this.terminal.error(`Warning: ${message}\n`);
-    }
-    for (const warning of storeWarnings(store, inventory)) {
-      this.terminal.error(`Warning: ${warning}\n`);
-    }
-    return inventory;
+    await this.write(onlySpans ? spansText(spans, layout) : backupsText(listing, layout));
+    for (const line of origins) this.terminal.error(`${line}\n`);
   }
 }

@@ -1,11 +1,4 @@
-import { counted } from '../../base/counted.js';
-import {
-  boolFlag,
-  type FlagValues,
-  type ValueType,
-  valueFlag,
-} from '../../base/flags/declaration.js';
-import { shellWord } from '../../base/shell-word.js';
+import { boolFlag, type ValueType, valueFlag } from '../../base/flags/declaration.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import {
@@ -14,18 +7,13 @@ import {
   storeArguments,
   warningsTo,
 } from '../../cli/backup/store-arguments.js';
-import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
+import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
 import { backupError } from '../../tools/backup/backup-error.js';
-import type { Retention } from '../../tools/backup/retention/policy.js';
-import { type Pruned, type PruneSummary, pruneStore } from '../../tools/backup/retention/prune.js';
-import type { Selection } from '../../tools/backup/retention/retention.js';
-import { splitBackupName } from '../../tools/stores/locations.js';
-import { noBackups } from '../../tools/stores/no-backups.js';
-import { openStore } from '../../tools/stores/open-store.js';
+import { type Pruned, type PruneSummary, prune } from '../../tools/backup/retention/prune.js';
 
 /** In restic, `--tag a,b` selects fewer backups than `--tag a --tag b`, so it must not mean that. */
 const SINGLE_TAGS: ValueType<'strings'> = {
@@ -82,9 +70,9 @@ export default class BackupPrune extends OfflineCommand<typeof FLAGS> {
     const context = await contextOf(this.parsedArguments, this.terminal);
     const { flags, positionals } = withContext(input, context, this.terminal);
     const isJson = this.requireFormat() === 'json';
-    const { location, retention, selection } = await whatToPrune(flags, positionals);
+    const { location, names } = storeArguments('backup prune', flags.from, positionals);
+    const retention = retentionOf(flags);
     const onWarning = warningsTo(this.terminal);
-    if (retention?.ambiguity !== undefined) onWarning(retention.ambiguity);
     const isDryRun = flags['dry-run'];
     const print = async (json: object, text: string): Promise<void> => {
       if (isJson) await this.write(`${JSON.stringify(json)}\n`);
@@ -97,30 +85,10 @@ export default class BackupPrune extends OfflineCommand<typeof FLAGS> {
       if (action === 'locked' && flags.quiet) onWarning(text);
       return print({ name, action, reason }, text);
     };
-    const onMissing = (names: readonly string[]): void => {
-      const lost = counted(
-        names.length,
-        'backup has lost its file',
-        'backups have lost their files',
-      );
-      const command = `etcdkit backup prune ${shellWord(location)} ${names.join(' ')}`;
-      onWarning(`${lost}. To remove what is left, with any incremental backups:\n  ${command}`);
-    };
-    const summary = await undoneBySignals(async (signal) => {
-      const store = await openStore(location, onWarning);
-      const options = {
-        rules: [],
-        ...retention,
-        selection,
-        isDryRun,
-        signal,
-        onWarning,
-        onMissing,
-      };
-      const pruned = await pruneStore(store, options, printBackup);
-      if (pruned !== undefined) return pruned;
-      throw new CommandFailure(ExitCode.Error, (await noBackups(location, store)).message);
-    }).catch((error: unknown) => {
+    const request = { retention, names, tags: flags.tag, isDryRun, onWarning };
+    const summary = await undoneBySignals((signal) =>
+      prune(location, { ...request, signal }, printBackup),
+    ).catch((error: unknown) => {
       throw backupError(error);
     });
     const {
@@ -138,35 +106,6 @@ export default class BackupPrune extends OfflineCommand<typeof FLAGS> {
       throw new CommandFailure(ExitCode.Error, remaining);
     }
   }
-}
-
-interface PruneRequest {
-  readonly location: string;
-  readonly retention: Retention | undefined;
-  readonly selection: Selection | undefined;
-}
-
-/** @throws CommandFailure, ToolError */
-async function whatToPrune(
-  flags: FlagValues<typeof FLAGS>,
-  positionals: readonly string[],
-): Promise<PruneRequest> {
-  const typed = storeArguments('backup prune', flags.from, positionals);
-  const retention = retentionOf(flags);
-  const inPath = await splitBackupName(typed.location).catch((error: unknown) => {
-    throw backupError(error);
-  });
-  const names = inPath === undefined ? typed.names : [inPath.name, ...typed.names];
-  const selection = names.length + flags.tag.length > 0 ? { names, tags: flags.tag } : undefined;
-  if (retention === undefined && selection === undefined) {
-    throw badArguments(
-      'backup prune requires --keep-within or another --keep flag, --tag, or the name of a backup',
-    );
-  }
-  if (retention !== undefined && names.length > 0) {
-    throw badArguments('a backup name cannot be used with the --keep flags');
-  }
-  return { location: inPath?.store ?? typed.location, retention, selection };
 }
 
 function summaryText(summary: PruneSummary, isDryRun: boolean): string {

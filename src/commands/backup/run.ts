@@ -1,47 +1,34 @@
-import { counted } from '../../base/counted.js';
 import { offerNativeCrc32c } from '../../base/crc32c.js';
 import { errorMessage } from '../../base/errors.js';
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
-import { formatGoMillis } from '../../base/go-format.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
-import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { Schedule } from '../../base/platform/time/schedule.js';
 import { contextOf, onlyStoreOf } from '../../cli/backup/backup-context.js';
-import { type Destination, openDestination } from '../../cli/backup/backup-destination.js';
-import { backupFailure } from '../../cli/backup/backup-failure.js';
+import { destinationOf } from '../../cli/backup/backup-destination.js';
+import { failBackup } from '../../cli/backup/backup-failure.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
 import { INCLUDE_FLAGS } from '../../cli/backup/include-flags.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
-import { filesText, savedText } from '../../cli/backup/saved-text.js';
+import { backupPrinter, retryText } from '../../cli/backup/run-report.js';
 import { SnapshotInput } from '../../cli/backup/snapshot-input.js';
 import { chooseSource } from '../../cli/backup/source-choice.js';
 import { QUIET_FLAG } from '../../cli/backup/store-arguments.js';
-import { badArguments, CommandFailure } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { momentOf, timeFlag } from '../../cli/frame/args/time-flags.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
-import type { Context } from '../../cli/frame/connection/contexts-file.js';
-import type { Session } from '../../cli/frame/connection/session.js';
 import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
-import { ProgressLine } from '../../cli/frame/terminal/progress-line.js';
 import { progressDisplay, withProgress } from '../../cli/reading.js';
-import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/sources/key-flags.js';
-import { type Compression, compressionOf } from '../../tools/archives/compression-kind.js';
-import { doubtFailure } from '../../tools/backup/doubt.js';
+import { ENCRYPTION_FLAGS } from '../../cli/sources/key-flags.js';
+import { compressionOf } from '../../tools/archives/compression-kind.js';
 import {
-  type BackupEvent,
-  type BackupJob,
-  makeBackup,
-} from '../../tools/backup/making/make-backup.js';
-import { runOnSchedule, Schedule } from '../../tools/backup/making/schedule.js';
-import { recordOutcome } from '../../tools/backup/metrics/outcome-recorder.js';
-import type { Retention } from '../../tools/backup/retention/policy.js';
-import { packedSnapshot } from '../../tools/backup/snapshot-stream.js';
-import { validTags } from '../../tools/backup/tags.js';
-import { v2Warning } from '../../tools/backup/v2-keys.js';
-import { openStore } from '../../tools/stores/open-store.js';
-import type { BackupStore } from '../../tools/stores/store.js';
+  type BackupRequest,
+  backUp,
+  backUpOnSchedule,
+  streamBackup,
+} from '../../tools/backup/making/back-up.js';
 
 const FLAGS = {
   to: valueFlag(
@@ -79,24 +66,6 @@ const FLAGS = {
 };
 
 const STDOUT = '-';
-
-/** Where snapshots come from: a cluster, or a file. It is closed after each backup. */
-interface Origin {
-  open(): ReturnType<BackupJob['source']>;
-  close(): void | Promise<void>;
-}
-
-/** What each backup needs. */
-interface Plan extends Destination {
-  /** The location of the store. */
-  readonly to: string;
-  readonly origin: Origin;
-  readonly compression: Compression;
-  readonly retention: Retention | undefined;
-  readonly tags: readonly string[];
-  /** Empty if no metrics file is written. */
-  readonly metricsFile: string;
-}
 
 /** `backup run`, which only etcdkit has: makes backups. */
 export default class BackupRun extends ClientCommand<typeof FLAGS> {
@@ -136,180 +105,41 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     this.requireFormat();
     const retention = retentionOf(flags);
     const schedule = scheduleOf(flags.schedule);
-    const tags = validTags(flags.tag);
-    const needsStore =
-      retention !== undefined || tags.length > 0 || flags.schedule + flags['metrics-file'] !== '';
-    if (flags.to === STDOUT && needsStore) {
-      const message =
-        '--tag, --keep, --schedule and --metrics-file need a directory or a bucket in --to';
-      throw badArguments(message);
-    }
-    checkFileFlags(flags);
+    checkCombinations(flags, retention !== undefined);
     offerNativeCrc32c(loadNativeCrc32c);
-    const fail = (error: unknown): never => {
-      throw backupFailure(error);
-    };
-    const backUpFrom = async (origin: Origin): Promise<void> => {
-      const plan = { ...(await this.#open(flags, context)), origin, retention, tags };
-      await undoneBySignals((signal) =>
-        schedule === undefined
-          ? this.#runOnce(plan, signal)
-          : this.#runOnSchedule(plan, schedule, signal),
-      );
-    };
-    if (flags.from !== '') return backUpFrom(this.#fileOrigin(flags)).catch(fail);
-    await this.withSession((session) => {
-      const origin = { open: () => chooseSource(session), close: () => session.close() };
-      return (flags.to === STDOUT ? this.#writeOut(session, flags) : backUpFrom(origin)).catch(
-        fail,
-      );
-    });
-  }
-
-  #fileOrigin(flags: FlagValues<typeof FLAGS>): Origin {
-    const onProgress = progressDisplay(this.terminal, this.format);
-    return new SnapshotInput(flags.from, momentOf(flags['taken-at'], '--taken-at')?.millis, {
-      onProgress,
-    });
-  }
-
-  /**
-   * Reads the encryption keys and opens the store. If that fails, a failed backup is recorded in
-   * the file of `--metrics-file`.
-   */
-  async #open(
-    flags: FlagValues<typeof FLAGS>,
-    context: Context,
-  ): Promise<Omit<Plan, 'origin' | 'retention' | 'tags'>> {
-    const { to, 'metrics-file': metricsFile } = flags;
-    try {
-      const compression = compressionOf(flags.compression);
-      return {
-        ...(await openDestination(flags, context, this.terminal)),
-        to,
-        compression,
-        metricsFile,
-      };
-    } catch (error) {
-      await this.#recordFailure(metricsFile);
-      throw error;
-    }
-  }
-
-  /**
-   * Records a failed backup in the metrics file. If that fails too, it is only mentioned, so that
-   * the command still ends with the error of the backup.
-   */
-  async #recordFailure(metricsFile: string): Promise<void> {
-    await recordOutcome(metricsFile, 'backup', undefined).catch((refusal: unknown) => {
-      this.terminal.error(`the metrics are not written: ${errorMessage(refusal)}\n`);
-    });
-  }
-
-  async #runOnce(plan: Plan, signal: AbortSignal): Promise<void> {
-    const [first, ...others] = await this.#backUp(plan, signal).finally(() => plan.origin.close());
-    for (const error of others) this.terminal.error(`${errorMessage(error)}\n`);
-    if (first !== undefined) throw first;
-  }
-
-  async #runOnSchedule(plan: Plan, schedule: Schedule, signal: AbortSignal): Promise<void> {
-    await runOnSchedule({
-      schedule,
-      clock: nodeClock,
-      signal,
-      work: async (due) => {
-        // Reopen the store to reload the bucket's credentials, because their file may have changed.
-        const store = await openStore(plan.to).catch(async (error: unknown) => {
-          await this.#recordFailure(plan.metricsFile);
-          throw error;
-        });
-        const current = { ...plan, store };
-        // Close the connections after each backup, so that none stays open until the next one is
-        // due.
-        const failures = await this.#backUp(current, signal, due).finally(() =>
-          plan.origin.close(),
-        );
-        for (const error of failures) {
-          const reason = errorMessage(backupFailure(error));
-          this.terminal.error(`the backup was saved, but a later step failed: ${reason}\n`);
-        }
-      },
-      onFailure: (error, retryMillis) => {
-        const next =
-          retryMillis === undefined ? 'as scheduled' : `in ${formatGoMillis(retryMillis)}`;
-        const failure = backupFailure(error);
-        const hint = failure instanceof CommandFailure && failure.hint ? `${failure.hint}\n` : '';
-        const reason = errorMessage(failure);
-        this.terminal.error(`the backup failed: ${reason}; the next attempt is ${next}\n${hint}`);
-      },
-      onOverdue: (running) => {
-        this.terminal.error(
-          `the backup is still running after ${running}, and the next one is due\n`,
-        );
-        void this.#recordFailure(plan.metricsFile);
-      },
-    });
-    signal.throwIfAborted();
-  }
-
-  /**
-   * Makes a backup. Returns its doubt, and the errors of the later steps, which store included files,
-   * write the metrics and remove old backups; the backup is complete in spite of them.
-   */
-  async #backUp(
-    { origin, store, compression, keys, inclusion, retention, tags, metricsFile }: Plan,
-    signal: AbortSignal,
-    due?: number,
-  ): Promise<readonly unknown[]> {
-    const isJson = this.requireFormat() === 'json';
-    const progress = new ProgressLine(this.terminal, nodeClock, 'fetching snapshot');
-    const { manifest, laterFailures } = await makeBackup({
-      store,
-      compression,
-      keys,
+    const { terminal, format } = this;
+    const options: Omit<BackupRequest, 'origin'> = {
+      destination: destinationOf(flags, context, terminal),
+      compression: compressionOf(flags.compression),
       retention,
-      tags,
-      due,
-      signal,
-      environment: this.terminal.environment,
-      inclusion,
-      source: () => origin.open(),
-      onProgress: isJson ? undefined : (done, total) => progress.update(done, total),
-      onEvent: (event) => {
-        if (event.kind === 'saved') progress.end();
-        this.#tell(event, store, isJson);
-      },
-      record: (outcome) => recordOutcome(metricsFile, 'backup', outcome),
-    }).finally(() => progress.end());
-    const doubt = doubtFailure(manifest);
-    return doubt === undefined ? laterFailures : [doubt, ...laterFailures];
-  }
-
-  #tell(event: BackupEvent, store: BackupStore, isJson: boolean): void {
-    const { terminal } = this;
-    if (event.kind === 'warning') {
-      terminal.error(`Warning: ${event.warning}\n`);
-    } else if (isJson) {
-      if ('manifest' in event) terminal.out(`${JSON.stringify(event.manifest)}\n`);
-    } else if (!this.parsedArguments.flags.quiet) {
-      terminal.out(eventText(event, store));
+      tags: flags.tag,
+      metricsFile: flags['metrics-file'],
+      environment: terminal.environment,
+      abortable: undoneBySignals,
+      ...backupPrinter(terminal, format === 'json', flags.quiet),
+    };
+    if (flags.from !== '') {
+      const takenAt = momentOf(flags['taken-at'], '--taken-at')?.millis;
+      const onProgress = progressDisplay(terminal, format);
+      const origin = new SnapshotInput(flags.from, takenAt, { onProgress });
+      await backUp({ ...options, origin }).catch(failBackup);
+      return;
     }
-  }
-
-  /** For `--to -`: writes the compressed snapshot to standard output. */
-  async #writeOut(session: Session, flags: FlagValues<typeof FLAGS>): Promise<void> {
-    const keys = await encryptionKeysOf(flags, this.terminal);
-    const source = await chooseSource(session);
-    const omitted = v2Warning({ omits_v2_keys: source.hasV2Keys || undefined });
-    if (omitted !== undefined) this.terminal.error(`Warning: ${omitted}\n`);
-    if (source.warning !== undefined) this.terminal.error(`Warning: ${source.warning}\n`);
-    const format = this.requireFormat();
-    await withProgress(this.terminal, format, 'fetching snapshot', async (onProgress) => {
-      const chunks = packedSnapshot(source, keys, compressionOf(flags.compression), onProgress);
-      for await (const chunk of chunks) await this.write(chunk);
+    await this.withSession(async (session) => {
+      const origin = { open: () => chooseSource(session), close: () => session.close() };
+      if (flags.to === STDOUT) {
+        await streamBackup(origin.open, (chunk) => this.write(chunk), {
+          ...options,
+          withProgress: (work) => withProgress(terminal, format, 'fetching snapshot', work),
+        }).catch(failBackup);
+      } else if (schedule === undefined) {
+        await backUp({ ...options, origin }).catch(failBackup);
+      } else {
+        const onFailure = (error: unknown, retryMillis?: number): void =>
+          terminal.error(retryText(error, retryMillis));
+        await backUpOnSchedule({ ...options, origin }, { schedule, onFailure }).catch(failBackup);
+      }
     });
-    const doubt = doubtFailure({ name: 'on standard output', doubt: source.doubt });
-    if (doubt !== undefined) throw doubt;
   }
 }
 
@@ -324,7 +154,14 @@ function scheduleOf(text: string): Schedule | undefined {
 }
 
 /** @throws CommandFailure */
-function checkFileFlags(flags: FlagValues<typeof FLAGS>): void {
+function checkCombinations(flags: FlagValues<typeof FLAGS>, hasRetention: boolean): void {
+  const needsStore =
+    hasRetention || flags.tag.length > 0 || flags.schedule + flags['metrics-file'] !== '';
+  if (flags.to === STDOUT && needsStore) {
+    const message =
+      '--tag, --keep, --schedule and --metrics-file need a directory or a bucket in --to';
+    throw badArguments(message);
+  }
   if (
     flags.to === STDOUT &&
     (flags.from || flags.include.length > 0 || flags['include-control-plane'])
@@ -335,17 +172,4 @@ function checkFileFlags(flags: FlagValues<typeof FLAGS>): void {
   if (flags.from !== '' && flags.schedule !== '')
     throw badArguments('--from cannot be used with --schedule');
   if (flags.from === '' && flags['taken-at'] !== '') throw badArguments('--taken-at needs --from');
-}
-
-function eventText(event: Exclude<BackupEvent, { kind: 'warning' }>, store: BackupStore): string {
-  switch (event.kind) {
-    case 'saved':
-      return savedText(store, event.manifest);
-    case 'present':
-      return `This snapshot is already stored at ${store.locate(event.manifest.file.name)}\n`;
-    case 'files':
-      return filesText(event);
-    case 'removed':
-      return `Removed ${counted(event.count, 'old backup')}\n`;
-  }
 }

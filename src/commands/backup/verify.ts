@@ -5,7 +5,6 @@ import { isFile } from '../../base/platform/files/path-kinds.js';
 import { isLatest, type RecoveryTarget } from '../../base/recovery-target.js';
 import { ToolError } from '../../base/tool-error.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
-import { drillInProcess } from '../../cli/backup/drill-member.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { resetReport } from '../../cli/backup/reset-report.js';
 import { windowJson, windowText } from '../../cli/backup/span-report.js';
@@ -30,7 +29,6 @@ import {
   type CheckOptions,
   checkBackups,
 } from '../../tools/backup/restore/check-backups.js';
-import type { WindowDemand } from '../../tools/backup/window.js';
 import { unpacking } from '../../tools/sources/open/open-source.js';
 
 const DEFAULT_MAX_AGE = '1h';
@@ -58,6 +56,11 @@ const FLAGS = {
   ...PROVIDER_CONFIG_FLAG,
   ...METRICS_FLAG,
   ...SOURCE_FLAGS,
+};
+
+const startInProcess: CheckOptions['startMember'] = async (directory, flags) => {
+  const { startEtcd } = await import('../../testing.js');
+  return startEtcd({ storage: { directory }, flags });
 };
 
 /** `backup verify`, which only etcdkit has: checks backups. */
@@ -100,7 +103,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
         reindexes: flags.reindex,
         acceptsReset: flags['accept-reset'],
         state,
-        drillIn: flags.drill ? drillInProcess : undefined,
+        startMember: flags.drill ? startInProcess : undefined,
         demand,
         metricsFile: flags['metrics-file'],
       }),
@@ -112,7 +115,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     let alarm: CommandFailure | undefined;
     for await (const check of checks) {
       if (check.part === 'reset') {
-        const { message, hint, json } = resetReport(check.reset, path, flags);
+        const { message, hint, json } = resetReport(check, path, flags);
         const fails = flags.drill && !states.has('unreadable');
         if (fails) alarm = new CommandFailure(ExitCode.Error, message, { hint });
         else this.terminal.error(`Warning: ${message}\n${hint}\n`);
@@ -144,7 +147,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
  */
 function whatToCheck(flags: FlagValues<typeof FLAGS>): {
   readonly state: RecoveryTarget;
-  readonly demand: WindowDemand | undefined;
+  readonly demand: CheckOptions['demand'];
 } {
   const demand = demandOf(flags.window, flags['max-age']);
   if (flags['metrics-file'] !== '' && !flags.drill && demand === undefined) {
@@ -181,7 +184,7 @@ async function atRestConfigs(
  * Parses `--window` and `--max-age`. Returns undefined if neither is given.
  * @throws ToolError
  */
-function demandOf(window: string, maxAge: string): WindowDemand | undefined {
+function demandOf(window: string, maxAge: string): CheckOptions['demand'] {
   if (window + maxAge === '') return undefined;
   return {
     windowMillis: window === '' ? 0 : parseLength(window, '--window'),

@@ -14,7 +14,7 @@ import { isJson } from '../../cli/reading.js';
 import type { Client } from '../../client/client.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { SnapshotResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { doubtOf } from '../../tools/backup/doubt.js';
+import { doubtOf } from '../../protocol/proto/status-errors.js';
 import {
   type DownloadedSnapshot,
   downloadSnapshot,

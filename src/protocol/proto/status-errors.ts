@@ -24,3 +24,24 @@ export function parseAlarm(error: string): StatusAlarm | undefined {
     ? { memberId: BigInt(memberId), kind }
     : undefined;
 }
+
+interface MemberStatus {
+  readonly header: { readonly memberId: bigint } | undefined;
+  readonly errors: readonly string[];
+}
+
+/**
+ * Returns the fault that a member reports of its own data, as a clause. The status has the alarms
+ * too, so this needs no further call or permission.
+ */
+export function doubtOf({ header, errors }: MemberStatus): string | undefined {
+  const id = header?.memberId ?? 0n;
+  const member = `member ${id.toString(16)}`;
+  if (errors.includes(DATABASE_MISMATCH))
+    return `${member} reported that its database does not match its WAL`;
+  const accused = errors
+    .map(parseAlarm)
+    .flatMap((at) => (at?.kind === 'CORRUPT' ? at.memberId : []));
+  if (accused.includes(id)) return `${member} had a CORRUPT alarm`;
+  return accused.includes(0n) ? `a CORRUPT alarm may have meant ${member}` : undefined;
+}

@@ -1,8 +1,8 @@
 import { Worker } from 'node:worker_threads';
 import { errorMessage } from '../../base/errors.js';
 import type { Clock, Timer } from '../../base/platform/time/clock.js';
-import type { SnapshotPart } from '../../tools/backup/snapshot-source.js';
-import type { DueBackup } from './due-backup.js';
+import type { DueBackup } from '../../tools/backup/making/due-backup.js';
+import type { SnapshotPart } from '../../tools/files/snapshots/snapshot-source.js';
 import type {
   BackupThreadAnswer,
   BackupThreadMessage,

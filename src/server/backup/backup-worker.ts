@@ -7,8 +7,8 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { offerNativeCrc32c } from '../../base/crc32c.js';
 import { failureText } from '../../base/platform/files/file-error-text.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
-import type { SnapshotPart } from '../../tools/backup/snapshot-source.js';
-import { makeDueBackup } from './due-backup.js';
+import { makeDueBackup } from '../../tools/backup/making/due-backup.js';
+import type { SnapshotPart } from '../../tools/files/snapshots/snapshot-source.js';
 import type {
   BackupThreadAnswer,
   BackupThreadMessage,

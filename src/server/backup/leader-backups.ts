@@ -2,19 +2,19 @@ import { errorMessage } from '../../base/errors.js';
 import { formatGoMillis } from '../../base/go-format.js';
 import type { Logger } from '../../base/logger.js';
 import type { MetricRegistry } from '../../base/metrics/registry.js';
-import { readPipe } from '../../base/platform/files/pipes.js';
 import type { Clock, Timer } from '../../base/platform/time/clock.js';
+import { runOnSchedule, Schedule } from '../../base/platform/time/schedule.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import type { BackgroundJob } from '../../member/background-job.js';
 import type { LocalMember } from '../../member/local-member.js';
-import { runOnSchedule, Schedule } from '../../tools/backup/making/schedule.js';
+import type { BackupConfig } from '../../tools/backup/making/due-backup.js';
+import {
+  type BackupReport,
+  checkBackupConfig,
+  makeDueBackup,
+} from '../../tools/backup/making/due-backup.js';
 import { OutcomeGauges } from '../../tools/backup/metrics/backup-metrics.js';
-import { parseRetention } from '../../tools/backup/retention/policy.js';
-import { openStore } from '../../tools/stores/open-store.js';
-import { StoreError } from '../../tools/stores/store.js';
-import type { BackupConfig } from '../config/backup-config.js';
 import { backUpOnThread } from './backup-thread.js';
-import { type BackupReport, makeDueBackup } from './due-backup.js';
 import { memberSnapshot, sourceFacts } from './member-source.js';
 
 /** How often the member checks whether it is the leader. */
@@ -50,17 +50,8 @@ export class LeaderBackups {
 
   /** @throws Error if a setting is wrong */
   static async open(options: LeaderBackupsOptions): Promise<LeaderBackups> {
-    const { to, schedule, keep, keepWithin } = options.config;
-    parseRetention(keep, keepWithin, '--backup-keep');
-    // Only an invalid location is a configuration error. Missing access keys for a bucket are
-    // reported when a backup is due, because a member can serve clients without them.
-    await openStore(to).catch((error: unknown) => {
-      if (!(error instanceof StoreError)) throw error;
-    });
-    // Each backup has a new thread, which would find a pipe empty.
-    await readPipe(options.config.recipientsFile);
-    await readPipe(options.config.passphraseFile);
-    return new LeaderBackups(options, Schedule.parse(schedule));
+    await checkBackupConfig(options.config);
+    return new LeaderBackups(options, Schedule.parse(options.config.schedule));
   }
 
   jobOf(member: LocalMember): BackgroundJob {

@@ -2,9 +2,9 @@ import { ETCD_VERSION } from '../../base/version.js';
 import type { LocalMember } from '../../member/local-member.js';
 import { openDatabaseImage } from '../../member/snapshots/database-image.js';
 import { statusErrors } from '../../member/status-errors.js';
+import { doubtOf } from '../../protocol/proto/status-errors.js';
 import { withHash } from '../../storage/snap/snapshot-checksum.js';
-import { doubtOf } from '../../tools/backup/doubt.js';
-import type { SnapshotPart, SnapshotSource } from '../../tools/backup/snapshot-source.js';
+import type { SnapshotPart, SnapshotSource } from '../../tools/files/snapshots/snapshot-source.js';
 
 /** Information about the member, in a form that can be sent to a worker thread. */
 export type SourceFacts = Omit<SnapshotSource, 'snapshot'>;

@@ -1,6 +1,5 @@
-import type { SnapshotPart } from '../../tools/backup/snapshot-source.js';
-import type { BackupConfig } from '../config/backup-config.js';
-import type { BackupReport } from './due-backup.js';
+import type { BackupConfig, BackupReport } from '../../tools/backup/making/due-backup.js';
+import type { SnapshotPart } from '../../tools/files/snapshots/snapshot-source.js';
 import type { SourceFacts } from './member-source.js';
 
 /** The settings with which the backup thread is started. */

@@ -1,22 +1,6 @@
-import { type Compression, compressionOf } from '../../tools/archives/compression-kind.js';
+import { compressionOf } from '../../tools/archives/compression-kind.js';
+import type { BackupConfig } from '../../tools/backup/making/due-backup.js';
 import type { Settings } from './settings.js';
-
-/** Settings for the backups that the leader makes. etcd does not have this feature. */
-export interface BackupConfig {
-  /** A directory or the URL of a bucket. */
-  readonly to: string;
-  /** When to make a backup, as in a crontab. */
-  readonly schedule: string;
-  /** Which backups to keep; empty: all. */
-  readonly keep: string;
-  /** Every state of this period is kept; empty: none. */
-  readonly keepWithin: string;
-  readonly compression: Compression;
-  /** The file with the age recipients; empty: none. */
-  readonly recipientsFile: string;
-  /** The file with the passphrase; empty: none. */
-  readonly passphraseFile: string;
-}
 
 /** Returns undefined if the member makes no backups. */
 export function parseBackup(settings: Settings): BackupConfig | undefined {

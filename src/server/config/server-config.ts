@@ -7,9 +7,10 @@ import type { PurgeSettings } from '../../member/file-purger.js';
 import type { MemberUrl } from '../../protocol/net/address.js';
 import { parseInitialCluster } from '../../protocol/net/urls.js';
 import type { TlsConfig, TlsVersion } from '../../protocol/tls/server/tls-config.js';
+import type { BackupConfig } from '../../tools/backup/making/due-backup.js';
 import type { ServiceSettings } from '../services/services.js';
 import { type AuditConfig, parseAudit } from './audit-config.js';
-import { type BackupConfig, parseBackup } from './backup-config.js';
+import { parseBackup } from './backup-config.js';
 import type { DeferredLog } from './deferred-log.js';
 import {
   type FeatureName,

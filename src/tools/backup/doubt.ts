@@ -1,32 +1,10 @@
 import { ToolError } from '../../base/tool-error.js';
-import { DATABASE_MISMATCH, parseAlarm } from '../../protocol/proto/status-errors.js';
 import type { Manifest } from './manifest.js';
 
 /*
  * A member may know that its data is wrong, and its snapshot still passes every check. Such a backup
  * is *doubtful*: it is stored, because it may be the only copy, but it never counts as a sound one.
  */
-
-interface MemberStatus {
-  readonly header: { readonly memberId: bigint } | undefined;
-  readonly errors: readonly string[];
-}
-
-/**
- * Returns the fault that a member reports of its own data, as a clause. The status has the alarms
- * too, so this needs no further call or permission.
- */
-export function doubtOf({ header, errors }: MemberStatus): string | undefined {
-  const id = header?.memberId ?? 0n;
-  const member = `member ${id.toString(16)}`;
-  if (errors.includes(DATABASE_MISMATCH))
-    return `${member} reported that its database does not match its WAL`;
-  const accused = errors
-    .map(parseAlarm)
-    .flatMap((at) => (at?.kind === 'CORRUPT' ? at.memberId : []));
-  if (accused.includes(id)) return `${member} had a CORRUPT alarm`;
-  return accused.includes(0n) ? `a CORRUPT alarm may have meant ${member}` : undefined;
-}
 
 export function isDoubtful({ manifest }: { readonly manifest: Manifest | Error }): boolean {
   return !(manifest instanceof Error) && manifest.doubt !== undefined;

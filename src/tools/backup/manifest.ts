@@ -254,3 +254,11 @@ function checksum(content: object): string {
 export function logPositionOf({ revision, raftTerm, raftIndex }: Manifest): LogPosition {
   return { revision, term: raftTerm, index: raftIndex };
 }
+
+/** Returns a warning if a backup lacks keys of the v2 API. */
+export function v2Warning({ omits_v2_keys }: Pick<Manifest, 'omits_v2_keys'>): string | undefined {
+  return (
+    omits_v2_keys &&
+    'the cluster has keys of the v2 API, which no snapshot of etcd includes, so this backup lacks them; save them with: curl "ENDPOINT/v2/keys/?recursive=true"'
+  );
+}

@@ -4,21 +4,7 @@ import type { Compression } from '../archives/compression-kind.js';
 import { encrypted } from '../encryption/encryption.js';
 import type { EncryptionKeys } from '../encryption/encryption-keys.js';
 import { SnapshotSaveError } from '../files/snapshots/snapshot-save.js';
-import type { SnapshotSource } from './snapshot-source.js';
-
-/**
- * Streams a member's snapshot, compressed and optionally encrypted, without using a temporary file.
- * This is for `backup run --to -`, which writes to standard output.
- * @throws SnapshotSaveError at the end if the snapshot is incomplete
- */
-export function packedSnapshot(
-  source: SnapshotSource,
-  keys: EncryptionKeys | undefined,
-  compression: Compression,
-  onProgress?: (done: number, total: number) => void,
-): AsyncIterable<Uint8Array> {
-  return packed(checked(source, onProgress), keys, compression);
-}
+import type { SnapshotSource } from '../files/snapshots/snapshot-source.js';
 
 /** Compresses the chunks, see {@link compressed}, and encrypts them if there are keys. */
 export function packed(
@@ -30,8 +16,8 @@ export function packed(
   return keys === undefined ? plain : encrypted(plain, keys);
 }
 
-/** Yields the chunks of the snapshot, and then throws unless the SHA-256 at its end matches. */
-async function* checked(
+/** Yields the chunks of the snapshot, then throws SnapshotSaveError unless its SHA-256 matches. */
+export async function* checkedSnapshot(
   source: SnapshotSource,
   onProgress?: (done: number, total: number) => void,
 ): AsyncGenerator<Uint8Array> {

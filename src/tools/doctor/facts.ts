@@ -6,6 +6,7 @@
 
 import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';
 import type { CertificateFault } from '../../protocol/tls/x509/verify-certificate.js';
+import type { DrilledReset } from '../backup/listing/backup-status.js';
 import type { DirectoryPlace } from '../replay/examination/directory-place.js';
 import type { LogFacts, LogIntake } from './log-facts.js';
 import type { MetricsWindow } from './series/metrics.js';
@@ -448,14 +449,4 @@ export interface Facts {
    * doctor does not call the cluster healthy.
    */
   readonly failures?: readonly string[] | undefined;
-}
-
-/** A drill of the context's backups has found that the cluster came back empty. */
-export interface DrilledReset {
-  /** Without the options of its URL, which may have a secret. */
-  readonly store: string;
-  /** Whether the context names no other store. */
-  readonly isOnlyStore: boolean;
-  readonly at: string;
-  readonly reason: string;
 }

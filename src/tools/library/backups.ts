@@ -6,13 +6,10 @@ import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import { isPlain, withTlsFiles } from '../../client/tls-files.js';
 import { COMPRESSIONS } from '../archives/compression-kind.js';
-import { doubtFailure, doubtText } from '../backup/doubt.js';
-import * as backups from '../backup/making/make-backup.js';
+import { backUp } from '../backup/making/back-up.js';
 import { checkBackups } from '../backup/restore/check-backups.js';
-import { chooseMember, type SnapshotSource } from '../backup/snapshot-source.js';
-import { resetText } from '../backup/timelines/reset.js';
 import { encryptionKeys } from '../encryption/encryption-keys.js';
-import { openStore } from '../stores/open-store.js';
+import { chooseMember, type SnapshotSource } from '../files/snapshots/snapshot-source.js';
 import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js';
 
 /*
@@ -89,36 +86,32 @@ export async function makeBackup(
     if ('source' in choice) return choice.source;
     throw choice.failures[0]?.error ?? new ToolError('invalid-argument', 'there are no endpoints');
   };
+  const close = (): void => {
+    for (const client of clients) client.close();
+  };
+  const onWarning = (warning: string): void => onNotice?.(`Warning: ${warning}`);
+  const given = {
+    recipients: recipients ?? [],
+    passphrase,
+    recipientsFile: '',
+    passphraseFile: '',
+  };
   try {
-    const files = { recipientsFile: '', passphraseFile: '' };
-    const keys = await encryptionKeys(nodeFs, {
-      ...files,
-      recipients: recipients ?? [],
-      passphrase,
+    const { name, location, revision, keys } = await backUp({
+      origin: { open: source, close },
+      destination: { location: to, readKeys: () => encryptionKeys(nodeFs, given), onWarning },
+      compression,
+      retention: undefined,
+      metricsFile: '',
+      environment: nodeEnvironment,
+      abortable: (steps) => steps(signal),
+      withProgress: (work) => runStep('fetching snapshot', options, work),
+      onEvent: (event) => event.kind === 'warning' && onWarning(event.warning),
+      onProblem: onWarning,
     });
-    const store = await openStore(to, (warning) => onNotice?.(`Warning: ${warning}`));
-    const { manifest } = await runStep('fetching snapshot', options, (onProgress) =>
-      backups.makeBackup({
-        store,
-        compression,
-        keys,
-        source,
-        signal,
-        onProgress,
-        retention: undefined,
-        environment: nodeEnvironment,
-        onEvent: (event) => event.kind === 'warning' && onNotice?.(`Warning: ${event.warning}`),
-        record() {},
-      }),
-    );
-    const doubt = doubtFailure(manifest);
-    if (doubt !== undefined) throw doubt;
-    const { name, file, revision } = manifest;
-    return { name, location: store.locate(file.name), revision, keys: manifest.keys };
+    return { name, location, revision, keys };
   } catch (error) {
     throw exportedError(error, signal);
-  } finally {
-    for (const client of clients) client.close();
   }
 }
 
@@ -143,7 +136,7 @@ export async function verifyBackup(
       // whether this backup is sound.
       if (check.part === 'window') continue;
       if (check.part === 'reset') {
-        onNotice?.(`Warning: ${resetText(check.reset)}`);
+        onNotice?.(`Warning: ${check.problem}`);
         continue;
       }
       const subject = `the backup ${check.name}`;
@@ -152,7 +145,8 @@ export async function verifyBackup(
       } else if (check.state === 'damaged') {
         failure = new ToolError('failed', `${subject} is damaged: ${check.problem}`);
       } else if (check.state === 'doubtful') {
-        failure = new ToolError('failed', doubtText({ name: check.name, doubt: check.problem }));
+        const message = `${subject} is doubtful, and may have wrong data: ${check.problem}`;
+        failure = new ToolError('failed', message);
       } else if (check.state !== 'sound') {
         failure = new ToolError('invalid-input', `${subject} cannot be read: ${check.problem}`);
       } else if ('revision' in check && check.revision >= sound.revision) {

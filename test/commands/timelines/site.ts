@@ -21,7 +21,7 @@ import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
 import Undelete from '../../../src/commands/undelete.js';
 import { followBackups } from '../../../src/tools/backup/making/follow-backups.js';
 import { OutcomeRecorder } from '../../../src/tools/backup/metrics/outcome-recorder.js';
-import { memberSource } from '../../../src/tools/backup/snapshot-source.js';
+import { memberSource } from '../../../src/tools/files/snapshots/snapshot-source.js';
 import { openStore } from '../../../src/tools/stores/open-store.js';
 import { PATIENT_FLAGS } from '../../support/patience.js';
 import { isRealSince, REAL_FILES_PROGRAM } from '../../support/real-programs.js';

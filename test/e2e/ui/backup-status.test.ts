@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import BackupVerify from '../../../src/commands/backup/verify.js';
 import ContextSet from '../../../src/commands/context/set.js';
 import Doctor from '../../../src/commands/doctor.js';
-import { backupStatus } from '../../../src/tools/doctor/backup-status.js';
+import { backupStatus } from '../../../src/tools/backup/listing/backup-status.js';
 import { backedUpMember } from '../../commands/backup-scene.js';
 import { PATIENT_COMMAND } from '../../support/patience.js';
 import { runCommand } from '../../support/run-command.js';

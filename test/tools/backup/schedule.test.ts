@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { runOnSchedule, Schedule } from '../../../src/tools/backup/making/schedule.js';
+import { runOnSchedule, Schedule } from '../../../src/base/platform/time/schedule.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 const START = Date.UTC(2026, 0, 1, 12);

@@ -4,7 +4,7 @@ import { readInventory } from '../../../src/tools/backup/inventory.js';
 import type { KeepRule } from '../../../src/tools/backup/retention/policy.js';
 import { type Decision, judgeBackups } from '../../../src/tools/backup/retention/retention.js';
 import { type Chain, chainOf } from '../../../src/tools/backup/segments/chain.js';
-import type { SnapshotSource } from '../../../src/tools/backup/snapshot-source.js';
+import type { SnapshotSource } from '../../../src/tools/files/snapshots/snapshot-source.js';
 import type { BackupStore } from '../../../src/tools/stores/store.js';
 import { bboltImage, keyRow } from '../files/support.js';
 

@@ -1,6 +1,6 @@
 import { createServer } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
-import { servesV2Keys } from '../../../src/tools/backup/v2-keys.js';
+import { servesV2Keys } from '../../../src/tools/files/snapshots/v2-keys.js';
 import { listenOnLoopback } from '../../support/loopback.js';
 
 const ROOT = '{"node":{"dir":true,"nodes":[{"key":"/service","dir":true}]}}';

@@ -1,8 +1,7 @@
 import { once } from 'node:events';
 import { errorMessage } from '../../../base/errors.js';
 import { pause } from '../../../base/platform/time/pause.js';
-import { ToolError } from '../../../base/tool-error.js';
-import type { FollowStatus } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { ToolError } from '../../../base/tool-error.js';
 import { StoreError } from '../../stores/store.js';
 import { doubtFailure } from '../doubt.js';
 import type { Manifest } from '../manifest.js';
@@ -16,9 +15,9 @@ import { applyRetention, type BackupEvent, type BackupJob, makeBackup } from './
 import { encryptionWarning } from './run-backup.js';
 
 /*
- * The work of `backup follow`. The backup follower itself (`segments/follower.ts`) receives and
- * stores changes. This file gives it what it needs besides: full backups, pruning, metrics,
- * warnings that are not repeated, and a time limit for stopping.
+ * The backup follower itself (`segments/follower.ts`) receives and stores changes. This file gives
+ * it what it needs besides: full backups, pruning, metrics, warnings that are not repeated, and a
+ * time limit for stopping.
  */
 
 /** A warning is not repeated while it is among this many of the latest warnings. */
@@ -183,20 +182,6 @@ function warnerWithoutRepeats(job: FollowJob): (warning: string | undefined) => 
     recent = [warning, ...recent].slice(0, REMEMBERED_WARNINGS);
     job.onEvent({ kind: 'problem', problem: `Warning: ${warning}` });
   };
-}
-
-/**
- * Refuses a standby that copies only some prefixes of its source. Such a cluster skips the
- * revisions of all other keys, and the backup follower would answer each gap with a full backup.
- * @param standby the part of a member's status that is set if it runs with `--follow`
- * @throws ToolError
- */
-export function requireAllRevisions(standby: FollowStatus | undefined): void {
-  if (standby === undefined || standby.phase === 'promoted') return;
-  if (standby.prefixes.length === 0) return;
-  const message = 'this cluster follows some keys of another, so its revisions have gaps';
-  const hint = `Until the promotion, run backup follow on ${standby.endpoints.join(',')}, or use backup run here.`;
-  throw new ToolError('failed', message, { hint });
 }
 
 /**

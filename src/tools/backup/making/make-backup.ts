@@ -5,28 +5,26 @@ import { nodeRandom } from '../../../base/platform/random/node-random.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { Compression } from '../../archives/compression-kind.js';
 import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
+import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { snapshotPath } from '../../stores/open-store.js';
 import { type BackupStore, isFileRefusal, unlessRefused } from '../../stores/store.js';
 import { isInFuture } from '../backup-order.js';
-import { readCatalog } from '../catalog.js';
+import { latestBackup, readCatalog } from '../catalog.js';
 import { machineSecret, machineSecretPath } from '../encryption/machine-secret.js';
 import type { Archive } from '../included/archive-name.js';
 import type { IncludedFiles, Inclusion } from '../included/inclusion.js';
 import { readInventory } from '../inventory.js';
-import { keyText, type Manifest } from '../manifest.js';
+import { keyText, type Manifest, v2Warning } from '../manifest.js';
 import { backupOutcome, type Outcome } from '../metrics/backup-metrics.js';
 import type { Retention } from '../retention/policy.js';
 import { type Pruned, removeExpired } from '../retention/prune.js';
 import { AMBIGUOUS_PERIOD, NO_WINDOW_WARNING } from '../retention/retention.js';
 import { type Chain, chainOf } from '../segments/chain.js';
-import type { SnapshotSource } from '../snapshot-source.js';
 import { hasTag } from '../tags.js';
 import { changeText, unrecoveredChange } from '../timelines/history-change.js';
 import { looksReset } from '../timelines/reset.js';
 import { historyChanges, timelinesOf } from '../timelines.js';
-import { v2Warning } from '../v2-keys.js';
 import { type RunBackupOptions, runBackup } from './run-backup.js';
-import { backupSince } from './schedule.js';
 import { type CheckedSnapshot, planImport } from './snapshot-import.js';
 
 /*
@@ -231,12 +229,9 @@ async function backUpIfDue(job: BackupJob): Promise<MadeBackup> {
   const secret = keys && (await machineSecret(nodeFs, nodeRandom, machineSecretPath(environment)));
   if ('path' in source) return importSnapshot(job, source, secret);
   if (due !== undefined) {
-    const made = await backupSince(
-      store,
-      source.clusterId.toString(16),
-      due,
-      nodeClock.wallMillis(),
-    );
+    // A backup that is dated after now does not count: it was made while a clock was wrong.
+    const latest = await latestBackup(store, source.clusterId.toString(16), nodeClock.wallMillis());
+    const made = latest && Date.parse(latest.startedAt) >= due ? latest : undefined;
     // Another node may have made it, without the files of this one. A doubtful one does not spare a
     // sound member its backup.
     if (made !== undefined && (made.doubt === undefined || source.doubt !== undefined))

@@ -6,13 +6,13 @@ import { BLOCK_BYTES } from '../../archives/compression.js';
 import type { Compression } from '../../archives/compression-kind.js';
 import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
 import { type SnapshotFile, SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
+import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { snapshotFile } from '../../stores/file-names.js';
 import type { BackupStore, UnpublishedFile } from '../../stores/store.js';
 import { latestBackup } from '../catalog.js';
 import { ContentHash, fingerprintOf } from '../content-hash.js';
 import type { BackupFile, Manifest } from '../manifest.js';
 import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
-import type { SnapshotSource } from '../snapshot-source.js';
 import { packed } from '../snapshot-stream.js';
 import { RowSample } from '../timelines/row-sample.js';
 

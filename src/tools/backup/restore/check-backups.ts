@@ -5,7 +5,7 @@ import { isoText, type Period } from '../../../base/period.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { temporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
-import { isLatest, type RecoveryTarget } from '../../../base/recovery-target.js';
+import { isLatest, type RecoveryTarget, type RestoreWords } from '../../../base/recovery-target.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { BackupDamage } from '../../archives/damage.js';
 import { BackupKeyError } from '../../encryption/encryption-keys.js';
@@ -22,7 +22,8 @@ import {
   lostEndWarning,
   readInventory,
 } from '../inventory.js';
-import { keyText } from '../manifest.js';
+import { type ListedSpan, listedSpans } from '../listing/list-backups.js';
+import { keyText, v2Warning } from '../manifest.js';
 import { restorablePeriod } from '../metrics/backup-metrics.js';
 import { updateMetricsFile } from '../metrics/metrics-file.js';
 import { chainsWithin } from '../retention/recovery-window.js';
@@ -34,14 +35,12 @@ import { planRecovery, planWith } from '../segments/recovery-plan.js';
 import { SegmentRefusal } from '../segments/segment-store.js';
 import { verifyChanges } from '../segments/stored-changes.js';
 import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
-import type { Span } from '../spans.js';
 import { type BackupTarget, backupTargets } from '../stores/backup-location.js';
 import { clustersWarning } from '../timelines/clusters.js';
 import { changeText } from '../timelines/history-change.js';
 import { recordTimelines } from '../timelines/record-timelines.js';
-import { type Reset, resetText } from '../timelines/reset.js';
+import { type Reset, resetAdvice, resetText } from '../timelines/reset.js';
 import { historyChanges } from '../timelines.js';
-import { v2Warning } from '../v2-keys.js';
 import {
   spansAcrossRestores,
   spansWithin,
@@ -58,7 +57,7 @@ import {
   type FileCheckOptions,
 } from './check-files.js';
 import { asProblem, type Problem, stateOf } from './check-problem.js';
-import type { DrillOptions } from './drill.js';
+import type { StartMember } from './drill.js';
 import {
   requireLatest,
   storedChains,
@@ -80,8 +79,8 @@ export interface CheckOptions extends UnpackSettings, IndexCheckOptions, FileChe
   readonly all?: boolean | undefined;
   /** Without `all`, the backup that has this state is checked. Default: the latest state. */
   readonly state?: RecoveryTarget | undefined;
-  /** Prepares a drill in a temporary directory. Without it, there is no drill. */
-  readonly drillIn?: ((directory: string) => Promise<DrillOptions>) | undefined;
+  /** Without it, there is no drill. */
+  readonly startMember?: StartMember | undefined;
   /** If it is set, the backups that the window needs are checked, and then the window itself. */
   readonly demand?: WindowDemand | undefined;
   /** Whether the operator says that the cluster was emptied on purpose. */
@@ -129,15 +128,20 @@ export interface WindowCheck {
   readonly state: 'sound' | 'damaged' | 'unreadable';
   readonly problems: readonly string[];
   /** The newest span. */
-  readonly span: Span | undefined;
+  readonly span: ListedSpan | undefined;
   /** The spans of earlier timelines that the window reaches, oldest first. */
-  readonly earlier: readonly Span[];
+  readonly earlier: readonly ListedSpan[];
 }
 
 /** The backups may be intact, but their cluster has come back empty. */
-interface ResetCheck {
+export interface ResetCheck {
   readonly part: 'reset';
-  readonly reset: Reset;
+  readonly problem: string;
+  /** The numbers of the timeline that began empty, and of the one before it. */
+  readonly timeline: number;
+  readonly dataTimeline: number;
+  /** Returns the commands that restore either state, or accept the reset. */
+  advice(words: RestoreWords): string;
 }
 
 /** Earlier releases took the row of a bump for a key, and recorded this for good backups. */
@@ -152,12 +156,12 @@ export async function* checkBackups(
   location: string,
   options: CheckOptions,
 ): AsyncGenerator<BackupCheck | WindowCheck | ResetCheck> {
-  const { demand, metricsFile = '', drillIn } = options;
+  const { demand, metricsFile = '', startMember } = options;
   const started = nodeClock.monotonicMillis();
   const record = async (isSuccess: boolean, bytes?: number, restorable?: Period): Promise<void> => {
     if (metricsFile === '') return;
     const durationMillis = Math.round(nodeClock.monotonicMillis() - started);
-    const outcome = drillIn && {
+    const outcome = startMember && {
       endedAt: nodeClock.wallMillis(),
       isSuccess,
       durationMillis,
@@ -192,9 +196,17 @@ export async function* checkBackups(
     const { reset, inventory: after = listed } = isWholeStore
       ? await recordTimelines(listed, { ...options, all, store: last.store })
       : {};
-    if (drillIn)
+    if (startMember)
       await recordFailure(last, damage, states.has('unreadable') ? undefined : reset, options);
-    if (reset !== undefined) yield { part: 'reset', reset };
+    if (reset !== undefined) {
+      yield {
+        part: 'reset',
+        problem: resetText(reset),
+        timeline: reset.emptied.number,
+        dataTimeline: reset.before.number,
+        advice: (words) => resetAdvice(reset, location, words),
+      };
+    }
     if (demand !== undefined && after !== undefined) {
       yield await checkWindow(last.store, after, demand, unread, options);
     }
@@ -244,7 +256,7 @@ async function checkWindow(
 ): Promise<WindowCheck> {
   const { windowMillis } = demand;
   const unbroken = unbrokenSpans(inventory, { windowMillis });
-  const spans = spansWithin(unbroken.spans, windowMillis, inventory.nowMillis);
+  const spans = listedSpans(spansWithin(unbroken.spans, windowMillis, inventory.nowMillis));
   const problems = windowProblems(inventory, demand);
   const needed = neededChains(await withoutOtherKeys(store, inventory, options), demand);
   let state: WindowCheck['state'] = 'sound';
@@ -292,7 +304,8 @@ async function chosenTargets(
     onNotice?.(`Warning: the backup ${name} is for another key, and is not checked`);
   }
   const needed = neededIn(own);
-  for (const name of options.drillIn ? await miscounted(store, own, options) : []) needed.add(name);
+  for (const name of options.startMember ? await miscounted(store, own, options) : [])
+    needed.add(name);
   return targets.filter(({ name }) => needed.has(name));
 }
 
@@ -395,7 +408,7 @@ async function* checkTargets(
   const newest = furthestOf(inventory.timelines.at(-1)?.chains ?? []);
   // A listing can see an index and miss its new segment, so a second one has to confirm the loss.
   const lostEnd = lostEndWarning(inventory) && lostEndWarning(await readInventory(store));
-  if (lostEnd && newest && options.drillIn)
+  if (lostEnd && newest && options.startMember)
     yield { name: newest.manifest.name, part: 'changes', state: 'damaged', problem: lostEnd };
   else if (lostEnd) options.onNotice?.(`Warning: ${lostEnd}`);
   const change = historyChanges(inventory.chains).at(-1);
@@ -515,7 +528,7 @@ async function recordFindings(
   const result = {
     damage: snapshot instanceof BackupDamage ? snapshot : undefined,
     changesDamage: changes instanceof BackupDamage ? changes : undefined,
-    isDrilled: options.drillIn !== undefined,
+    isDrilled: options.startMember !== undefined,
     durationMillis,
   };
   await recordVerification(store, nodeClock, name, result).catch(noticeOfRefusal(options));
@@ -539,31 +552,31 @@ async function checkSnapshot(
   options: CheckOptions,
 ): Promise<CheckedSnapshot> {
   if (manifest instanceof Error) throw manifest.refusal ?? new BackupDamage(manifest.message);
-  const { drillIn, onNotice, keys, signal } = options;
+  const { startMember, keys, signal } = options;
   const temporary = await temporaryDirectory('etcdkit-backup-');
   try {
-    const member = await drillIn?.(temporary.path);
+    const directory = join(temporary.path, 'drill');
     let drilled: DrilledState | undefined;
     const drill =
-      member &&
+      startMember &&
       (async (snapshot: string, facts: SnapshotFacts) => {
         const { drillSnapshot } = await import('./drill.js');
         // The drill disarms any alarms in the snapshot, and so passes in spite of them. A real
         // restore keeps the alarms, so warn about them here.
         const warnings = alarmWarnings(await storedAlarms(nodeFs, snapshot));
-        if (warnings !== '') onNotice?.(warnings.trimEnd());
+        if (warnings !== '') options.onNotice?.(warnings.trimEnd());
         if (chain === undefined || chain.end.revision === facts.revision) {
           drilled = await drilledState(snapshot, facts.revision);
-          return drillSnapshot(snapshot, facts, member);
+          return drillSnapshot(snapshot, facts, directory, startMember);
         }
         const path = join(temporary.path, 'rebuilt.db');
         const plan = planWith(chain, chain.end.revision);
         await rebuildDatabase({ ...plan, fs: nodeFs, store, keys, snapshot, path, signal });
         await nodeFs.remove(snapshot);
         drilled = await drilledState(path, plan.revision);
-        return drillSnapshot(path, await snapshotFacts(nodeFs, path), member);
+        return drillSnapshot(path, await snapshotFacts(nodeFs, path), directory, startMember);
       });
-    const onWarning = (warning: string) => onNotice?.(`Warning: ${warning}`);
+    const onWarning = (warning: string) => options.onNotice?.(`Warning: ${warning}`);
     const files = { fs: nodeFs, store, file, manifest, temporaryDirectory: temporary.path };
     const facts = await runStep(`verifying ${name}`, options, (onProgress) =>
       verifyBackup({ ...options, ...files, onWarning, onProgress, drill }),

@@ -1,17 +1,17 @@
+import { join } from 'node:path';
 import { errorMessage, isError } from '../../../base/errors.js';
 import { silentLogger } from '../../../base/logger.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
-import type { Random } from '../../../base/platform/random/random.js';
-import type { Clock } from '../../../base/platform/time/clock.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { nodeRandom } from '../../../base/platform/random/node-random.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { Client } from '../../../client/client.js';
+import { planCluster } from '../../../member/bootstrap/new-member.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
 import { readBboltFile } from '../../files/bbolt/read-bbolt.js';
-import {
-  type RestoredCluster,
-  restoreSnapshot,
-} from '../../files/snapshot-restore/snapshot-restore.js';
+import { restoreSnapshot } from '../../files/snapshot-restore/snapshot-restore.js';
 import type { SnapshotFacts } from '../snapshot-facts.js';
 import { DrillFailure } from './check-problem.js';
 
@@ -25,6 +25,14 @@ const CALLS_MILLIS = 10 * 60 * 1000;
 const LEASE_SECONDS = 60;
 const FIRST_KEY = Buffer.of(0);
 const ENABLED = Buffer.from('authEnabled');
+const NAME = 'default';
+/** Nothing connects to these URLs: a single member has no peers. */
+const PEER_URLS = ['http://127.0.0.1:2380'];
+/**
+ * Nothing has to be durable, because the directory is removed afterwards. A database above the
+ * default quota must not cause the drill to fail.
+ */
+const MEMBER_FLAGS = [`--name=${NAME}`, '--unsafe-no-fsync', '--quota-backend-bytes=-1'];
 
 /** A member that serves a restored directory on this machine. */
 interface DrillMember {
@@ -32,18 +40,8 @@ interface DrillMember {
   stop(): Promise<void>;
 }
 
-export interface DrillOptions {
-  readonly fs: Fs;
-  readonly clock: Clock;
-  readonly random: Random;
-  /** The data directory to create. */
-  readonly dataDirectory: string;
-  readonly walDirectory: string;
-  /** The cluster of the restored member. */
-  readonly cluster: RestoredCluster;
-  /** Starts a member on the restored directory. The member accepts only local clients. */
-  readonly start: () => Promise<DrillMember>;
-}
+/** Starts a member on free loopback ports. The caller supplies it, as no tool imports the server. */
+export type StartMember = (dataDirectory: string, flags: readonly string[]) => Promise<DrillMember>;
 
 /**
  * Restores a snapshot, starts a member on it, and uses it like a client: compares the hash and the
@@ -54,27 +52,33 @@ export interface DrillOptions {
 export async function drillSnapshot(
   path: string,
   facts: SnapshotFacts,
-  options: DrillOptions,
+  dataDirectory: string,
+  start: StartMember,
 ): Promise<void> {
-  const { fs, clock, dataDirectory, walDirectory, cluster } = options;
+  const cluster = planCluster({
+    name: NAME,
+    peerUrls: new Map([[NAME, PEER_URLS]]),
+    advertisedPeerUrls: PEER_URLS,
+    token: 'etcdkit-drill',
+  });
   try {
-    const isChanged = await disableAuthentication(fs, path);
+    const isChanged = await disableAuthentication(nodeFs, path);
     await restoreSnapshot({
-      fs,
-      clock,
+      fs: nodeFs,
+      clock: nodeClock,
       logger: silentLogger,
       path,
       dataDirectory,
-      walDirectory,
+      walDirectory: join(dataDirectory, 'member', 'wal'),
       cluster,
       format: 'etcdkit',
       skipsHashCheck: isChanged,
       bumpRevision: 0n,
       initialMemoryMapBytes: 0n,
     });
-    const member = await options.start();
+    const member = await start(dataDirectory, MEMBER_FLAGS);
     try {
-      await useMember(member, facts, options);
+      await useMember(member, facts);
     } finally {
       await member.stop();
     }
@@ -107,19 +111,18 @@ async function disableAuthentication(fs: Fs, path: string): Promise<boolean> {
   return true;
 }
 
-async function useMember(
-  { endpoint }: DrillMember,
-  facts: SnapshotFacts,
-  { clock, random }: DrillOptions,
-): Promise<void> {
+async function useMember({ endpoint }: DrillMember, facts: SnapshotFacts): Promise<void> {
   const client = new Client({ endpoints: [endpoint], environment: {} });
   // Closing the client also ends a watch that gets no events.
-  const limit = clock.setTimer(CALLS_MILLIS, () => client.close());
+  const limit = nodeClock.setTimer(CALLS_MILLIS, () => client.close());
   try {
     // Disarm any alarms from the snapshot, or the member would refuse the writes below.
     await client.maintenance.alarmDisarmAll();
     await compareKeys(client, facts);
-    await tryWatchAndLease(client, Buffer.from(`etcdkit-drill-${random.bytes(8).toString('hex')}`));
+    await tryWatchAndLease(
+      client,
+      Buffer.from(`etcdkit-drill-${nodeRandom.bytes(8).toString('hex')}`),
+    );
   } finally {
     limit.cancel();
     client.close();

@@ -8,14 +8,13 @@ import { type BackupStore, isFileRefusal } from '../../stores/store.js';
 import { doubtText, isDoubtful } from '../doubt.js';
 import type { KeyTrial } from '../encryption/key-ids.js';
 import { clockWarning, type Inventory, laterOrphan, lostEndWarning } from '../inventory.js';
-import { keyText, type Manifest } from '../manifest.js';
+import { keyText, type Manifest, v2Warning } from '../manifest.js';
 import { type Chain, furthestOf, revisionFlags } from '../segments/chain.js';
 import { plansFor, type RecoveryPlan } from '../segments/recovery-plan.js';
 import { coveredTimes } from '../spans.js';
 import { clusterIdOf, clustersOf } from '../timelines/clusters.js';
 import { alarmingChanges, changeText } from '../timelines/history-change.js';
 import { timelineWith } from '../timelines.js';
-import { v2Warning } from '../v2-keys.js';
 
 /*
  * What a restore tells the user besides its result: warnings that the chosen state may not be the

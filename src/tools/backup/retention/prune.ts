@@ -1,6 +1,11 @@
 import { mapInParallel, sha256Of } from '../../../base/chunks.js';
+import { counted } from '../../../base/counted.js';
+import { shellWord } from '../../../base/shell-word.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { manifestFile } from '../../stores/file-names.js';
+import { splitBackupName } from '../../stores/locations.js';
+import { noBackups } from '../../stores/no-backups.js';
+import { openStore } from '../../stores/open-store.js';
 import {
   type BackupStore,
   isFileRefusal,
@@ -38,7 +43,7 @@ import { numbersToRecord, recordNumbers } from './timeline-numbers.js';
 
 /*
  * Removes the backups that `retention.ts` has decided not to keep. `backup prune` calls
- * `pruneStore`, and every new backup ends with `removeExpired`.
+ * `prune`, and every new backup ends with `removeExpired`.
  *
  * `pruneStore` also removes replaced segments. A backup follower merges many small segments (files
  * of stored changes) into a large one, and then removes the small ones. They are left over if the
@@ -78,6 +83,52 @@ export interface PruneOptions extends Retention {
 export type PruneSummary = Readonly<
   Record<'kept' | 'removed' | 'locked' | 'replacedFiles' | 'lockedFiles' | 'uncheckedFiles', number>
 >;
+
+interface PruneRequest extends Selection, Pick<PruneOptions, 'isDryRun' | 'signal'> {
+  /** Undefined to remove all selected backups. */
+  readonly retention: Retention | undefined;
+  readonly onWarning: (warning: string) => void;
+}
+
+/**
+ * The work of `backup prune`.
+ * @param place a store, or one backup in it
+ * @throws ToolError, also if there are no backups; StoreError
+ */
+export async function prune(
+  place: string,
+  { retention, tags, ...request }: PruneRequest,
+  onBackup: (pruned: Pruned) => Promise<void>,
+): Promise<PruneSummary> {
+  const inPath = await splitBackupName(place);
+  const location = inPath?.store ?? place;
+  const names = inPath === undefined ? request.names : [inPath.name, ...request.names];
+  const selection = names.length + tags.length > 0 ? { names, tags } : undefined;
+  if (retention === undefined && selection === undefined) {
+    const message =
+      'backup prune requires --keep-within or another --keep flag, --tag, or the name of a backup';
+    throw new ToolError('invalid-argument', message);
+  }
+  if (retention !== undefined && names.length > 0) {
+    throw new ToolError('invalid-argument', 'a backup name cannot be used with the --keep flags');
+  }
+  const { onWarning } = request;
+  if (retention?.ambiguity !== undefined) onWarning(retention.ambiguity);
+  const onMissing = (missing: readonly string[]): void => {
+    const lost = counted(
+      missing.length,
+      'backup has lost its file',
+      'backups have lost their files',
+    );
+    const command = `etcdkit backup prune ${shellWord(location)} ${missing.join(' ')}`;
+    onWarning(`${lost}. To remove what is left, with any incremental backups:\n  ${command}`);
+  };
+  const store = await openStore(location, onWarning);
+  const options = { ...request, rules: [], ...retention, selection, onMissing };
+  const summary = await pruneStore(store, options, onBackup);
+  if (summary !== undefined) return summary;
+  throw new ToolError('failed', (await noBackups(location, store)).message);
+}
 
 /**
  * Removes the backups that a retention does not keep, as well as replaced segments and the

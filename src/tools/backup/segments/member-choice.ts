@@ -2,7 +2,7 @@ import { FROM_KEY_END } from '../../../base/key-range.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { Client } from '../../../client/client.js';
 import { type ClusterChoiceOptions, chooseCluster } from '../../../client/one-cluster.js';
-import { doubtOf } from '../doubt.js';
+import { doubtOf } from '../../../protocol/proto/status-errors.js';
 
 interface Endpoints extends ClusterChoiceOptions {
   readonly connect: (endpoint: string) => Promise<Client>;

@@ -1,7 +1,7 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
+import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import type { Manifest } from '../manifest.js';
 import { type Chain, chainOf } from '../segments/chain.js';
-import type { SnapshotSource } from '../snapshot-source.js';
 import { clusterIdOf, clustersOf, looksRestoredFrom } from './clusters.js';
 import { hasSegmentEnd, matchSamples, SAMPLED_ROWS, type SampleMatch } from './row-sample.js';
 

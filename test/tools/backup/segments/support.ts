@@ -11,12 +11,12 @@ import {
   planRecovery,
   type RecoveryPlan,
 } from '../../../../src/tools/backup/segments/recovery-plan.js';
-import { memberSource } from '../../../../src/tools/backup/snapshot-source.js';
 import { unpackBackup } from '../../../../src/tools/backup/unpacking/unpack.js';
 import type {
   DecryptionKeys,
   EncryptionKeys,
 } from '../../../../src/tools/encryption/encryption-keys.js';
+import { memberSource } from '../../../../src/tools/files/snapshots/snapshot-source.js';
 import { DirectoryStore } from '../../../../src/tools/stores/directory-store.js';
 import { SimulatedFs } from '../../../support/simulated-fs.js';
 import { readChains } from '../support.js';

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { withoutPasswords } from '../../../../src/base/platform/process/command-line.js';
 import { isPrivateLine } from '../../../../src/cli/frame/batch/prompt-history.js';
-import { backupStatus } from '../../../../src/tools/doctor/backup-status.js';
+import { backupStatus } from '../../../../src/tools/backup/listing/backup-status.js';
 import { withoutSecrets } from '../../../../src/tools/doctor/collect/settings/secrets.js';
 import { openStore } from '../../../../src/tools/stores/open-store.js';
 import { runLine } from '../../../support/run-command.js';

@@ -10,7 +10,7 @@ import {
 import { OutcomeRecorder } from '../../../../src/tools/backup/metrics/outcome-recorder.js';
 import { ChangeTimes } from '../../../../src/tools/backup/segments/change-times.js';
 import type { FollowerEvent } from '../../../../src/tools/backup/segments/follower-options.js';
-import { memberSource } from '../../../../src/tools/backup/snapshot-source.js';
+import { memberSource } from '../../../../src/tools/files/snapshots/snapshot-source.js';
 import { openStore } from '../../../../src/tools/stores/open-store.js';
 import { type BackupStore, StoreError } from '../../../../src/tools/stores/store.js';
 import { ManualClock } from '../../../support/manual-clock.js';

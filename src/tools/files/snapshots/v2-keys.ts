@@ -1,6 +1,5 @@
-import { isError } from '../../base/errors.js';
-import type { HttpServer } from '../../client/http-request.js';
-import type { Manifest } from './manifest.js';
+import { isError } from '../../../base/errors.js';
+import type { HttpServer } from '../../../client/http-request.js';
 
 /*
  * Up to release 3.5, etcd has a second, separate store of keys for its old v2 API. No snapshot
@@ -26,7 +25,7 @@ interface V2Node {
  */
 export async function servesV2Keys(server: HttpServer, serverVersion: string): Promise<boolean> {
   if (!/^3\.[0-5]\./.test(serverVersion)) return false;
-  const { httpRequest } = await import('../../client/http-request.js');
+  const { httpRequest } = await import('../../../client/http-request.js');
   const signal = AbortSignal.timeout(SEARCH_MILLIS);
   const directories = ['/'];
   for (const directory of directories) {
@@ -44,14 +43,6 @@ export async function servesV2Keys(server: HttpServer, serverVersion: string): P
     if (directories.length > MAX_DIRECTORIES) return true;
   }
   return false;
-}
-
-/** Returns a warning if a backup lacks keys of the v2 API. */
-export function v2Warning({ omits_v2_keys }: Pick<Manifest, 'omits_v2_keys'>): string | undefined {
-  return (
-    omits_v2_keys &&
-    'the cluster has keys of the v2 API, which no snapshot of etcd includes, so this backup lacks them; save them with: curl "ENDPOINT/v2/keys/?recursive=true"'
-  );
 }
 
 /**

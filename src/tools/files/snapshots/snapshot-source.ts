@@ -1,11 +1,11 @@
-import { ToolError } from '../../base/tool-error.js';
-import type { CallOptions } from '../../client/caller.js';
-import type { Client } from '../../client/client.js';
-import { errorText } from '../../client/errors.js';
-import type { HttpServer } from '../../client/http-request.js';
-import { type ClusterChoiceOptions, chooseCluster } from '../../client/one-cluster.js';
-import { isEtcdError, RpcError } from '../../protocol/proto/errors.js';
-import { doubtOf } from './doubt.js';
+import { ToolError } from '../../../base/tool-error.js';
+import type { CallOptions } from '../../../client/caller.js';
+import type { Client } from '../../../client/client.js';
+import { errorText } from '../../../client/errors.js';
+import type { HttpServer } from '../../../client/http-request.js';
+import { type ClusterChoiceOptions, chooseCluster } from '../../../client/one-cluster.js';
+import { isEtcdError, RpcError } from '../../../protocol/proto/errors.js';
+import { doubtOf } from '../../../protocol/proto/status-errors.js';
 import { servesV2Keys } from './v2-keys.js';
 
 /*
@@ -32,7 +32,7 @@ export interface SnapshotSource {
   readonly quotaBytes?: number | undefined;
   /** Whether the member serves keys of the v2 API. */
   readonly hasV2Keys?: boolean | undefined;
-  /** The fault that the member is known to have; see `doubt.ts`. */
+  /** The fault that the member is known to have; see {@link doubtOf}. */
   readonly doubt?: string | undefined;
   /** What the user must know about a backup from this member. */
   readonly warning?: string | undefined;

@@ -1,13 +1,12 @@
-import { counted } from '../../base/counted.js';
-import { errorMessage } from '../../base/errors.js';
-import { isoText, lengthText } from '../../base/period.js';
-import { shownLocation } from '../../base/url-secrets.js';
-import { clockWarning, type Inventory, lastDoubtWarning } from '../backup/inventory.js';
-import { lastDrillOf, problemOf, type Verification } from '../backup/manifest.js';
-import { inventoryWithin } from '../backup/stores/inventory-within.js';
-import { looksReset } from '../backup/timelines/reset.js';
-import { isUrl } from '../stores/open-store.js';
-import type { DrilledReset } from './facts.js';
+import { counted } from '../../../base/counted.js';
+import { errorMessage } from '../../../base/errors.js';
+import { isoText, lengthText } from '../../../base/period.js';
+import { shownLocation } from '../../../base/url-secrets.js';
+import { isUrl } from '../../stores/open-store.js';
+import { clockWarning, type Inventory, lastDoubtWarning } from '../inventory.js';
+import { lastDrillOf, problemOf, type Verification } from '../manifest.js';
+import { inventoryWithin } from '../stores/inventory-within.js';
+import { looksReset } from '../timelines/reset.js';
 
 /*
  * Says what the backups of a context can recover, and how their last drill went, for `doctor` and
@@ -17,6 +16,16 @@ import type { DrilledReset } from './facts.js';
 
 /** A bucket that does not answer must not hold up the diagnosis of an outage. */
 const MAX_WAIT_MILLIS = 15_000;
+
+/** A drill of the context's backups has found that the cluster came back empty. */
+export interface DrilledReset {
+  /** Without the options of its URL, which may have a secret. */
+  readonly store: string;
+  /** Whether the context names no other store. */
+  readonly isOnlyStore: boolean;
+  readonly at: string;
+  readonly reason: string;
+}
 
 export interface BackupStatus {
   /** Sentences about each store, without their full stops. */

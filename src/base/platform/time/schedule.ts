@@ -1,12 +1,9 @@
 import { Cron } from 'croner';
-import { doublingMillis } from '../../../base/backoff.js';
-import { isError } from '../../../base/errors.js';
-import { formatGoMillis, parseGoDuration } from '../../../base/go-format.js';
-import type { Clock } from '../../../base/platform/time/clock.js';
-import { pause } from '../../../base/platform/time/pause.js';
-import type { BackupStore } from '../../stores/store.js';
-import { latestBackup } from '../catalog.js';
-import type { Manifest } from '../manifest.js';
+import { doublingMillis } from '../../backoff.js';
+import { isError } from '../../errors.js';
+import { formatGoMillis, parseGoDuration } from '../../go-format.js';
+import type { Clock } from './clock.js';
+import { pause } from './pause.js';
 
 /*
  * Schedules in the syntax of a crontab, and the loop that runs backups by them, for `backup run
@@ -197,21 +194,6 @@ async function attempt(due: number, options: ScheduledWork): Promise<void> {
   } finally {
     watch.cancel();
   }
-}
-
-/**
- * Returns the latest usable backup of a cluster if it was started between `since` and `now`. A
- * backup with a later time does not count: it was made while a clock was wrong.
- * @throws StoreError
- */
-export async function backupSince(
-  store: BackupStore,
-  clusterId: string,
-  since: number,
-  now: number,
-): Promise<Manifest | undefined> {
-  const latest = await latestBackup(store, clusterId, now);
-  return latest !== undefined && Date.parse(latest.startedAt) >= since ? latest : undefined;
 }
 
 interface Field {

@@ -1,14 +1,33 @@
-import { errorMessage } from '../../base/errors.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
-import { doubtText } from '../../tools/backup/doubt.js';
-import { type BackupEvent, makeBackup } from '../../tools/backup/making/make-backup.js';
-import { lastDrill, type Outcome } from '../../tools/backup/metrics/backup-metrics.js';
-import { parseRetention } from '../../tools/backup/retention/policy.js';
-import type { SnapshotSource } from '../../tools/backup/snapshot-source.js';
-import { encryptionKeys } from '../../tools/encryption/encryption-keys.js';
-import { openStore } from '../../tools/stores/open-store.js';
-import type { BackupConfig } from '../config/backup-config.js';
+import { errorMessage } from '../../../base/errors.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { readPipe } from '../../../base/platform/files/pipes.js';
+import { nodeEnvironment } from '../../../base/platform/process/node-environment.js';
+import type { Compression } from '../../archives/compression-kind.js';
+import { encryptionKeys } from '../../encryption/encryption-keys.js';
+import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
+import { openStore } from '../../stores/open-store.js';
+import { StoreError } from '../../stores/store.js';
+import { doubtText } from '../doubt.js';
+import { lastDrill, type Outcome } from '../metrics/backup-metrics.js';
+import { parseRetention } from '../retention/policy.js';
+import { type BackupEvent, makeBackup } from './make-backup.js';
+
+/** Settings for the backups that a cluster's leader makes. etcd does not have this feature. */
+export interface BackupConfig {
+  /** A directory or the URL of a bucket. */
+  readonly to: string;
+  /** When to make a backup, as in a crontab. */
+  readonly schedule: string;
+  /** Which backups to keep; empty: all. */
+  readonly keep: string;
+  /** Every state of this period is kept; empty: none. */
+  readonly keepWithin: string;
+  readonly compression: Compression;
+  /** The file with the age recipients; empty: none. */
+  readonly recipientsFile: string;
+  /** The file with the passphrase; empty: none. */
+  readonly passphraseFile: string;
+}
 
 export interface DueBackup {
   readonly config: BackupConfig;
@@ -27,6 +46,19 @@ export type BackupReport =
   | { readonly kind: 'doubtful'; readonly reason: string }
   | { readonly kind: 'warning'; readonly warning: string }
   | { readonly kind: 'backup' | 'drill'; readonly outcome: Outcome };
+
+/** @throws Error if the retention or the location is invalid */
+export async function checkBackupConfig(config: BackupConfig): Promise<void> {
+  parseRetention(config.keep, config.keepWithin, '--backup-keep');
+  // Only an invalid location is a configuration error. Missing access keys for a bucket are
+  // reported when a backup is due, because a member can serve clients without them.
+  await openStore(config.to).catch((error: unknown) => {
+    if (!(error instanceof StoreError)) throw error;
+  });
+  // Each backup has a new thread, which would find a pipe empty.
+  await readPipe(config.recipientsFile);
+  await readPipe(config.passphraseFile);
+}
 
 /**
  * Makes a backup, unless an earlier leader has already made one since the due time. After making a

@@ -1,0 +1,144 @@
+import { ToolError } from '../../../base/tool-error.js';
+import { noBackups } from '../../stores/no-backups.js';
+import { openStore } from '../../stores/open-store.js';
+import type { CatalogEntry } from '../catalog.js';
+import { type Archive, archivesIn } from '../included/archive-name.js';
+import { byBackup, clockWarning, type Inventory, readInventory } from '../inventory.js';
+import { keyText, problemOf } from '../manifest.js';
+import { changesOf, type StoredChanges } from '../segments/stored-changes.js';
+import { gapText, keySpans, type Span } from '../spans.js';
+import { clustersWarning } from '../timelines/clusters.js';
+import { alarmingChanges, changeText } from '../timelines/history-change.js';
+import { looksReset } from '../timelines/reset.js';
+import {
+  type HistoryChange,
+  historyChanges,
+  recordedBranch,
+  type StoreTimeline,
+} from '../timelines.js';
+import { windowProblems } from '../window.js';
+
+/** A backup with its manifest, and what the rest of the store says about it. */
+export interface ListedBackup extends CatalogEntry {
+  readonly isRestorable: boolean;
+  readonly timeline: number | undefined;
+  /** Names the encryption key. */
+  readonly key: string | undefined;
+  readonly tags: readonly string[] | undefined;
+  /** What the last check found wrong with the backup or its stored changes. */
+  readonly damage: string | undefined;
+  /** How far the stored changes reach, without those that are damaged. */
+  readonly changes: StoredChanges | undefined;
+  readonly archives: readonly Archive[] | undefined;
+  /** Set if the cluster was restored, emptied or replaced just before this backup. */
+  readonly historyChange: HistoryChange | undefined;
+}
+
+export type Restorable = Omit<Span, 'chains'>;
+
+export interface ListedSpan extends Restorable {
+  readonly backups: readonly string[];
+  /** Says what lies between the span before and this one. */
+  readonly gap: string;
+  readonly hasKeys: boolean;
+  /** The parts that can each be restored with one encryption key. */
+  readonly parts: readonly (Restorable & { key: string; keyIds: readonly string[] })[];
+}
+
+export interface Listing extends Record<'hasChanges' | 'hasKeys' | 'hasArchives', boolean> {
+  /** Oldest first. */
+  readonly backups: readonly ListedBackup[];
+  readonly spans: readonly ListedSpan[];
+  /** A line for each timeline after the first, which says where it comes from. */
+  readonly origins: readonly string[];
+  readonly nowMillis: number;
+  /** Returns a problem unless the newest state is known to be at most this old. */
+  ageProblem(maxAgeMillis: number): string | undefined;
+}
+
+/**
+ * The work of `backup list`. It warns of lost data, of several clusters and of a wrong clock.
+ * @throws ToolError if the location has no backups and was probably named by mistake; StoreError
+ */
+export async function listBackups(
+  location: string,
+  onWarning: (warning: string) => void,
+): Promise<Listing> {
+  const store = await openStore(location, onWarning);
+  const inventory = await readInventory(store);
+  const { entries, chains, timelines, nowMillis } = inventory;
+  if (entries.length === 0) {
+    const { message, isUnused } = await noBackups(location, store);
+    if (!isUnused) throw new ToolError('failed', message);
+    onWarning(message);
+  }
+  for (const change of alarmingChanges(chains)) onWarning(changeText(store, change));
+  for (const warning of [clustersWarning(chains), clockWarning(inventory)]) {
+    if (warning !== undefined) onWarning(warning);
+  }
+  const archives = archivesIn(inventory.files);
+  const later = timelines.toSorted((a, b) => a.number - b.number).slice(1);
+  return {
+    backups: listedBackups(inventory, archives),
+    spans: listedSpans(inventory.spans, nowMillis),
+    origins: later.map((each) => `timeline ${each.number} ${originText(timelines, each)}`),
+    hasChanges: chains.some(({ stored }) => stored.length > 0),
+    hasKeys: chains.some(({ manifest }) => manifest.key_ids !== undefined),
+    hasArchives: archives.length > 0,
+    nowMillis,
+    ageProblem: (maxAgeMillis) => windowProblems(inventory, { windowMillis: 0, maxAgeMillis })[0],
+  };
+}
+
+function listedBackups(
+  { entries, chains, timelines }: Inventory,
+  archives: readonly Archive[],
+): ListedBackup[] {
+  const archivesByName = byBackup(archives);
+  const chainsByName = new Map(chains.map((chain) => [chain.manifest.name, chain]));
+  const changes = historyChanges(chains);
+  return entries.map((entry) => {
+    const chain = chainsByName.get(entry.name);
+    const manifest = chain?.manifest;
+    return {
+      ...entry,
+      isRestorable: chain?.restorable !== undefined,
+      timeline: chain && (chain.timeline ?? timelines[0]?.number),
+      key: manifest && keyText(manifest),
+      tags: manifest?.tags,
+      damage: manifest && (problemOf(manifest) ?? manifest.verification.changes_problem),
+      changes: chain && changesOf(chain.restorable ?? chain),
+      archives: archivesByName.get(entry.name),
+      historyChange: changes.find(({ after }) => after.name === entry.name),
+    };
+  });
+}
+
+/** @param nowMillis default: the end of each span */
+export function listedSpans(spans: readonly Span[], nowMillis?: number): ListedSpan[] {
+  return spans.map((span, at) => ({
+    ...span,
+    backups: span.chains.map(({ manifest }) => manifest.name),
+    gap: at === 0 ? '' : gapText(spans[at - 1] as Span, span),
+    hasKeys: span.chains.some(({ manifest }) => manifest.key_ids),
+    parts: keySpans(span, nowMillis ?? span.untilMillis).map((part) => ({
+      ...part,
+      keyIds: part.chains[0]?.manifest.key_ids ?? [],
+    })),
+  }));
+}
+
+function originText(timelines: readonly StoreTimeline[], timeline: StoreTimeline): string {
+  const branch = recordedBranch(timelines, timeline);
+  if (branch !== undefined) {
+    const { parent, revision, isExact } = branch;
+    return `has branched from timeline ${parent.number} at revision ${revision}${isExact ? '' : ' or later'}`;
+  }
+  const begunBy = timeline.chains[0]?.manifest.begun_by;
+  if (begunBy === 'accepted-reset') return 'began with an empty cluster, on purpose';
+  if (begunBy !== undefined) return 'has no branch point in these backups';
+  const isLatest = timeline === timelines.at(-1);
+  if (looksReset(timelines, timeline))
+    return `may have begun with an empty cluster${isLatest ? '; "backup verify" checks that' : ''}`;
+  return `has no recorded branch point; "backup verify${isLatest ? '' : ' --all'}" looks for it`;
+}

@@ -1,0 +1,163 @@
+import { errorMessage } from '../../../base/errors.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { runOnSchedule, type ScheduledWork } from '../../../base/platform/time/schedule.js';
+import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
+import { openStore } from '../../stores/open-store.js';
+import type { BackupStore } from '../../stores/store.js';
+import { backupError } from '../backup-error.js';
+import { doubtFailure } from '../doubt.js';
+import { type Manifest, v2Warning } from '../manifest.js';
+import { recordOutcome } from '../metrics/outcome-recorder.js';
+import { checkedSnapshot, packed } from '../snapshot-stream.js';
+import { validTags } from '../tags.js';
+import { type Destination, type DestinationOptions, openDestination } from './destination.js';
+import { type BackupEvent, type BackupJob, type BackupResult, makeBackup } from './make-backup.js';
+import { checkSnapshotFile } from './snapshot-import.js';
+import type { TimeClues } from './snapshot-time.js';
+
+/* Full backups for `backup run` and the exported tools: once, on a schedule, or as a stream. */
+
+export type { BackupEvent, DestinationOptions };
+
+/** An unpacked copy of a snapshot file, which nobody else changes. */
+export interface SnapshotFile extends TimeClues {
+  readonly path: string;
+  /** Makes an error about the copy name the user's file. */
+  named(error: unknown): unknown;
+}
+
+/** Where snapshots come from. It is closed after each backup, so no connection waits for the next. */
+export interface Origin {
+  open(): Promise<SnapshotSource | SnapshotFile>;
+  close(): void | Promise<void>;
+}
+
+interface Transfer extends Pick<BackupJob, 'compression'> {
+  readonly destination: DestinationOptions;
+  /** Runs the making of one backup, and gives it a listener for the bytes that have arrived. */
+  readonly withProgress: <T>(work: (report: BackupJob['onProgress']) => Promise<T>) => Promise<T>;
+}
+
+export interface BackupRequest
+  extends Transfer,
+    Pick<BackupJob, 'retention' | 'tags' | 'environment'> {
+  readonly origin: Origin;
+  /** Empty if no metrics are written. */
+  readonly metricsFile: string;
+  /** Runs the steps that have work to undo, and gives them an abort signal. */
+  readonly abortable: <T>(steps: (signal: AbortSignal) => Promise<T>) => Promise<T>;
+  readonly onEvent: (event: BackupEvent, store: BackupStore) => void;
+  /** Gets the failures that are not thrown. */
+  readonly onProblem: (problem: string) => void;
+}
+
+type OpenRun = BackupRequest & Destination;
+
+/**
+ * Makes one backup, and returns it with the location of its file.
+ * @throws also if the backup is stored, but is doubtful or a later step has failed
+ */
+export async function backUp(options: BackupRequest): Promise<Manifest & { location: string }> {
+  const run = await open(options);
+  return run.abortable(async (signal) => {
+    const { manifest, laterFailures } = await backUpFromOrigin(run, signal);
+    const [first, ...others] = laterFailures;
+    for (const error of others) run.onProblem(errorMessage(error));
+    if (first !== undefined) throw first;
+    return { ...manifest, location: run.store.locate(manifest.file.name) };
+  });
+}
+
+/** Makes backups until it is aborted, and then throws the reason of the signal. */
+export async function backUpOnSchedule(
+  options: BackupRequest,
+  timing: Pick<ScheduledWork, 'schedule' | 'onFailure'>,
+): Promise<void> {
+  const run = await open(options);
+  const backUpAt = async (due: number, signal: AbortSignal): Promise<void> => {
+    // Reopen the store to reload the bucket's credentials, because their file may have changed.
+    const store = await recordingFailure(run, openStore(run.destination.location));
+    const { laterFailures } = await backUpFromOrigin({ ...run, store }, signal, due);
+    for (const error of laterFailures.map(backupError)) {
+      run.onProblem(`the backup was saved, but a later step failed: ${errorMessage(error)}`);
+    }
+  };
+  const onOverdue = (running: string): void => {
+    run.onProblem(`the backup is still running after ${running}, and the next one is due`);
+    void recordFailure(run);
+  };
+  await run.abortable(async (signal) => {
+    const work = (due: number): Promise<void> => backUpAt(due, signal);
+    await runOnSchedule({ ...timing, clock: nodeClock, signal, work, onOverdue });
+    signal.throwIfAborted();
+  });
+}
+
+/**
+ * Streams a member's snapshot, compressed and optionally encrypted, without a temporary file.
+ * @throws at the end, if the snapshot is incomplete or doubtful
+ */
+export async function streamBackup(
+  openMember: () => Promise<SnapshotSource>,
+  write: (chunk: Uint8Array) => Promise<void>,
+  { destination, compression, withProgress }: Transfer,
+): Promise<void> {
+  const keys = await destination.readKeys();
+  const source = await openMember();
+  const omitted = v2Warning({ omits_v2_keys: source.hasV2Keys || undefined });
+  if (omitted !== undefined) destination.onWarning(omitted);
+  if (source.warning !== undefined) destination.onWarning(source.warning);
+  await withProgress(async (report) => {
+    const chunks = packed(checkedSnapshot(source, report), keys, compression);
+    for await (const chunk of chunks) await write(chunk);
+  });
+  const doubt = doubtFailure({ name: 'on standard output', doubt: source.doubt });
+  if (doubt !== undefined) throw doubt;
+}
+
+async function open(run: BackupRequest): Promise<OpenRun> {
+  const tags = validTags(run.tags ?? []);
+  return { ...run, tags, ...(await recordingFailure(run, openDestination(run.destination))) };
+}
+
+/** If the backup is doubtful, that is the first of its later failures. */
+async function backUpFromOrigin(
+  run: OpenRun,
+  signal: AbortSignal,
+  due?: number,
+): Promise<BackupResult> {
+  const job: BackupJob = {
+    ...run,
+    due,
+    signal,
+    async source() {
+      const opened = await run.origin.open();
+      if (!('path' in opened)) return opened;
+      return checkSnapshotFile(opened.path, opened).catch((error: unknown) => {
+        throw opened.named(error);
+      });
+    },
+    onEvent: (event) => run.onEvent(event, run.store),
+    record: (outcome) => recordOutcome(run.metricsFile, 'backup', outcome),
+  };
+  const made = await run
+    .withProgress((onProgress) => makeBackup({ ...job, onProgress }))
+    .finally(() => run.origin.close());
+  const doubt = doubtFailure(made.manifest);
+  return doubt === undefined ? made : { ...made, laterFailures: [doubt, ...made.laterFailures] };
+}
+
+/** Waits for a step without which there is no backup, so that the metrics show its failure too. */
+function recordingFailure<T>(run: BackupRequest, step: Promise<T>): Promise<T> {
+  return step.catch(async (error: unknown) => {
+    await recordFailure(run);
+    throw error;
+  });
+}
+
+/** If this fails too, it is only mentioned, so that the run ends with the error of the backup. */
+async function recordFailure({ metricsFile, onProblem }: BackupRequest): Promise<void> {
+  await recordOutcome(metricsFile, 'backup', undefined).catch((refusal: unknown) => {
+    onProblem(`the metrics are not written: ${errorMessage(refusal)}`);
+  });
+}

@@ -1,0 +1,111 @@
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { ToolError } from '../../../base/tool-error.js';
+import type { CallOptions } from '../../../client/caller.js';
+import type { Client } from '../../../client/client.js';
+import type { FollowStatus } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { BackupStore } from '../../stores/store.js';
+import { OutcomeRecorder } from '../metrics/outcome-recorder.js';
+import type { FollowerEvent } from '../segments/follower-options.js';
+import { MemberChoice } from '../segments/member-choice.js';
+import { GaveUpError } from '../segments/outage.js';
+import { type DestinationOptions, openDestination } from './destination.js';
+import { type FollowJob, followBackups } from './follow-backups.js';
+
+export { type FollowerEvent, GaveUpError };
+
+/** Connections to a cluster, which are closed together. */
+interface Connections {
+  readonly endpoints: readonly string[];
+  client(endpoints?: readonly string[]): Promise<Client>;
+  /** Returns the limits of a short call. */
+  deadline(): CallOptions;
+  /** Returns further connections, which are closed apart from these. */
+  another(): Connections;
+  close(): void;
+}
+
+type Settings = 'compression' | 'retention' | 'environment' | 'intervalMillis' | 'giveUpMillis';
+
+interface FollowRequest extends Pick<FollowJob, Settings | 'connect'> {
+  readonly destination: DestinationOptions;
+  /** Empty if no metrics are written. */
+  readonly metricsFile: string;
+  /** Is called once the cluster has answered. Until then, a stop has nothing to finish. */
+  readonly stopSignal: () => AbortSignal;
+  readonly onEvent: (event: FollowerEvent, store: BackupStore) => void;
+  readonly onMetricsProblem: (problem: string) => void;
+}
+
+/**
+ * The work of `backup follow`: opens the store, connects, and stores all changes until it is stopped.
+ * @throws GaveUpError after a long outage, and the other errors of {@link followBackups}
+ */
+export async function followCluster(cluster: Connections, request: FollowRequest): Promise<void> {
+  const metrics = new OutcomeRecorder(request.metricsFile, request.onMetricsProblem);
+  try {
+    const destination = await openDestination(request.destination);
+    const member = await followerClient(cluster, request.destination.onWarning);
+    requireAllRevisions((await member.client.maintenance.status(cluster.deadline())).follow);
+    await followBackups({
+      ...request,
+      ...destination,
+      ...member,
+      clock: nodeClock,
+      metrics,
+      callOptions: () => cluster.deadline(),
+      onEvent: (event) => request.onEvent(event, destination.store),
+      signal: request.stopSignal(),
+    });
+  } catch (error) {
+    metrics.record('follow', undefined);
+    throw error;
+  } finally {
+    await metrics.flush();
+  }
+}
+
+/**
+ * Returns the client with which the backup follower watches the cluster. If there are several
+ * endpoints, the client is connected to just one, which `MemberChoice` picks. The backup follower
+ * calls `chooseMember` to pick again, for example when its member is cut off from the others.
+ * @throws RpcError, ToolError
+ */
+async function followerClient(
+  cluster: Connections,
+  onWarning: (warning: string) => void,
+): Promise<{ readonly client: Client; readonly chooseMember?: () => Promise<void> }> {
+  if (cluster.endpoints.length < 2) return { client: await cluster.client() };
+  const choice = new MemberChoice(onWarning);
+  const choose = async (): Promise<string> => {
+    const own = cluster.another();
+    const clients = new Map<string, Promise<Client>>();
+    return choice
+      .next({
+        endpoints: cluster.endpoints,
+        connect(endpoint) {
+          const client = clients.get(endpoint) ?? own.client([endpoint]);
+          clients.set(endpoint, client);
+          return client;
+        },
+        callOptions: () => cluster.deadline(),
+        clock: nodeClock,
+      })
+      .finally(() => own.close());
+  };
+  const client = await cluster.client([await choose()]);
+  return { client, chooseMember: async () => client.setEndpoints([await choose()]) };
+}
+
+/**
+ * Refuses a standby that copies only some prefixes of its source. Such a cluster skips the
+ * revisions of all other keys, and the backup follower would answer each gap with a full backup.
+ * @param standby the part of a member's status that is set if it runs with `--follow`
+ * @throws ToolError
+ */
+function requireAllRevisions(standby: FollowStatus | undefined): void {
+  if (standby === undefined || standby.phase === 'promoted') return;
+  if (standby.prefixes.length === 0) return;
+  const message = 'this cluster follows some keys of another, so its revisions have gaps';
+  const hint = `Until the promotion, run backup follow on ${standby.endpoints.join(',')}, or use backup run here.`;
+  throw new ToolError('failed', message, { hint });
+}
