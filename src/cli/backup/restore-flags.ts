@@ -112,7 +112,7 @@ export const BACKUP_RESTORE_FLAGS = {
 
 export type BackupRestoreFlags = FlagValues<typeof BACKUP_RESTORE_FLAGS>;
 
-type Input = ParsedArguments<typeof BACKUP_RESTORE_FLAGS>;
+export type Input = ParsedArguments<typeof BACKUP_RESTORE_FLAGS>;
 
 /**
  * The command can be spelled in several ways: the backups are named by an argument or by `--from`,

@@ -1,20 +1,20 @@
+import { join, posix } from 'node:path';
+import { counted } from '../../base/counted.js';
 import { quoteGo } from '../../base/go-format.js';
-import type { RestoredData } from '../../tools/backup/restore/restore.js';
-import { type NodeReport, nodeJson, nodeLines, podSteps } from './node-report.js';
+import { isoText } from '../../base/period.js';
+import { shownText } from '../../base/shown-key.js';
+import type { RestoredBackup, RestoredNode } from '../../tools/backup/restore/restore-backup.js';
 
 /** What `backup restore` has created. */
-export interface RestoreReport extends RestoredData {
-  /** The revision of the keys; undefined if the snapshot has no manifest. */
-  readonly revision: number | undefined;
-  readonly bumpRevision: bigint;
+interface RestoreReport extends RestoredBackup {
   readonly isForKubernetes: boolean;
   /** Whether all members of the cluster were restored. */
   readonly isWholeCluster: boolean;
   /** The snapshot file that was written instead of data directories. */
   readonly snapshot?: string | undefined;
-  readonly node?: NodeReport | undefined;
 }
 
+const SHOWN_DIRECTORIES = 8;
 const START_STEPS = [
   'Start all members with the same flags as before, except for --data-dir.',
   'Wait until `etcdctl endpoint health --cluster` succeeds.',
@@ -33,8 +33,8 @@ export function reportText(report: RestoreReport): string {
     if (report.bumpRevision > 0n) lines.push(bumpText(report));
   }
   if (node !== undefined) lines.push(...nodeLines(node));
-  if (node?.pod !== undefined)
-    return `${[...lines, bumpText(report), '', ...numbered(podSteps(node.pod))].join('\n')}\n`;
+  if (node?.steps !== undefined)
+    return `${[...lines, bumpText(report), '', ...numbered(node.steps)].join('\n')}\n`;
   if (members.length === 0 || (!isWholeCluster && !isForKubernetes)) return `${lines.join('\n')}\n`;
   const steps = isForKubernetes ? kubernetesSteps(report) : clusterSteps();
   return `${[...lines, '', ...steps].join('\n')}\n`;
@@ -45,6 +45,42 @@ export function reportJson(report: RestoreReport): string {
   const active = alarms.length === 0 ? {} : { alarms };
   const more = { snapshot, ...(node && nodeJson(node)) };
   return `${JSON.stringify({ revision, bumpRevision: Number(bumpRevision), members, ...active, ...more })}\n`;
+}
+
+/** Says which files were restored, and which at-rest keys work. */
+function nodeLines({ files, atRest: { proven, failures } }: RestoredNode): string[] {
+  const keys =
+    proven.length === 0 || failures.length > 0
+      ? []
+      : [`Checked that encrypted values decrypt with ${proven.join(' and ')}.`];
+  if (files === undefined) return keys;
+  const { archive, tree, root } = files;
+  const counts = new Map<string, number>();
+  // A file is counted under the outermost directory that has files itself.
+  for (const directory of tree.files.map(({ path }) => posix.dirname(path)).sort()) {
+    const outer = [...counts.keys()].find((each) => directory.startsWith(`${each}/`)) ?? directory;
+    counts.set(outer, (counts.get(outer) ?? 0) + 1);
+  }
+  const places = [...counts].map(([path, count]) => `  ${shownText(join(root, path))} (${count})`);
+  return [
+    `Restored ${counted(tree.files.length, 'file')} of ${archive.node} as of ${isoText(archive.millis)}:`,
+    ...(places.length > SHOWN_DIRECTORIES
+      ? [...places.slice(0, SHOWN_DIRECTORIES), '  ...']
+      : places),
+    ...keys,
+  ];
+}
+
+function nodeJson({ files, atRest }: RestoredNode): object {
+  return {
+    files: files && {
+      node: files.archive.node,
+      time: isoText(files.archive.millis),
+      complete: files.isComplete,
+      paths: files.tree.files.map(({ path }) => join(files.root, path)),
+    },
+    at_rest: atRest,
+  };
 }
 
 function clusterSteps(): string[] {

@@ -1,31 +1,26 @@
 import type { LogLevel } from '../../base/logger.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { shellWord } from '../../base/shell-word.js';
-import { contextOf, staticPodsOf, withContext } from '../../cli/backup/backup-context.js';
+import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { backupFailure } from '../../cli/backup/backup-failure.js';
-import { requireWholeNode } from '../../cli/backup/node-report.js';
-import { NodeRestore } from '../../cli/backup/node-restore.js';
 import { putBackKeys } from '../../cli/backup/partial-restore.js';
 import {
   type BackupRestoreFlags,
   checkRestoreFlags,
   dataTargetOf,
   BACKUP_RESTORE_FLAGS as FLAGS,
+  type Input,
   resolvedInput,
 } from '../../cli/backup/restore-flags.js';
-import { type RestoreReport, reportJson, reportText } from '../../cli/backup/restore-report.js';
+import { reportJson, reportText } from '../../cli/backup/restore-report.js';
+import { restoreRequest } from '../../cli/backup/restore-request.js';
 import { restoreWords } from '../../cli/backup/restore-words.js';
 import { snapshotOutput } from '../../cli/backup/snapshot-output.js';
-import { chosenLocation, storeArguments, warningsTo } from '../../cli/backup/store-arguments.js';
+import { chosenLocation, storeArguments } from '../../cli/backup/store-arguments.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import {
-  dataDirectoryOf,
-  memberOf,
-  RestoreCommand,
-} from '../../cli/frame/bases/restore-command.js';
+import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { RestoreCommand } from '../../cli/frame/bases/restore-command.js';
 import { PROGRAMS, type ProgramName, type Section } from '../../cli/frame/catalog/programs.js';
+import type { Context } from '../../cli/frame/connection/contexts-file.js';
 import { harmlessVariables } from '../../cli/frame/connection/environment.js';
 import { callFailure, Session } from '../../cli/frame/connection/session.js';
 import { isJson } from '../../cli/reading.js';
@@ -33,25 +28,12 @@ import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState } from '../../cli/sources/source-flags.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
-import {
-  type RestoreDestination,
-  type RestoredData,
-  restore,
-  revisionBumpFor,
-} from '../../tools/backup/restore/restore.js';
-import { hasMember } from '../../tools/files/snapshot-restore/restore-target.js';
+import { restoreBackup, type WithBackup } from '../../tools/backup/restore/restore-backup.js';
 import {
   type Source,
   type SourceOptions,
   withSource,
 } from '../../tools/sources/open/open-source.js';
-
-type Input = ParsedArguments<typeof FLAGS>;
-/** Unpacks the chosen state, at `keptPrefix` if that is given, and runs `work` with it. */
-type WithBackup = (
-  keptPrefix: string | undefined,
-  work: (backup: RecoveredSnapshot, source: Source) => Promise<void>,
-) => Promise<void>;
 
 /**
  * `backup restore`, which only etcdkit has: creates data directories from a backup, or puts some of
@@ -94,23 +76,18 @@ export default class BackupRestore extends RestoreCommand {
     // A restore into files accepts any format of `-w`, and prints plain text for all but JSON.
     const format = isIntoCluster ? this.requireFormat() : this.format;
     const options = sourceOptions({ terminal, flags, format, state });
-    const withBackup: WithBackup = async (keptPrefix, work) => {
+    const withBackup: WithBackup<Source> = async (keptPrefix, work) => {
       const location = await chosenLocation(named, flags.tag, terminal);
       const words = restoreWords('etcdkit backup restore', this.argv, flags);
       const request = { ...options, location, isBackup: true, keptPrefix, restoreWords: words };
-      await withSource(request, async (source) => {
+      return withSource(request, async (source) => {
         if (source.backup === undefined) throw new Error('the backup was not unpacked');
-        await work(source.backup, source).catch((error: unknown) => {
+        return work(source.backup, source).catch((error: unknown) => {
           throw backupFailure(error);
         });
       });
     };
-    if (!isIntoCluster) {
-      // A context's static pods say how to connect. They choose the member only with its files.
-      const staticPods =
-        staticPodsOf(flags) ?? (flags['with-files'] ? staticPodsOf(context) : undefined);
-      return this.#restoreToFiles(input, staticPods, options, withBackup);
-    }
+    if (!isIntoCluster) return this.#restoreToFiles(input, context, options, withBackup);
     // Read the file of `--encryption-provider-config` now, so that a mistake in it shows before the
     // backup is downloaded.
     await decodeOptions(flags);
@@ -119,79 +96,36 @@ export default class BackupRestore extends RestoreCommand {
 
   /** Writes data directories or a snapshot file, and then the included files. */
   async #restoreToFiles(
-    given: Input,
-    staticPods: string | undefined,
-    options: SourceOptions,
+    input: Input,
+    context: Context,
+    { decryptionKeys }: SourceOptions,
     withBackup: WithBackup,
   ): Promise<void> {
-    const target = dataTargetOf(given);
-    const typed =
-      staticPods && target !== 'nothing'
-        ? { ...given, flags: { ...given.flags, for: 'kubernetes' } }
-        : given;
-    const node = await NodeRestore.begin({ typed, staticPods, warn: warningsTo(this.terminal) });
-    const early = node.earlyInput?.flags;
-    if (early !== undefined && (await this.#keepsMember(early))) return;
-    const output =
-      target === 'snapshot'
-        ? await snapshotOutput(typed.flags['to-snapshot'], this.terminal)
-        : undefined;
-    const isOneMember = early !== undefined && target === 'directories' && !early['all-members'];
+    const { terminal } = this;
+    const { flags } = input;
+    const snapshot = flags['to-snapshot'] || undefined;
+    const output = snapshot ? await snapshotOutput(snapshot, terminal) : undefined;
+    const request = { ...restoreRequest(input, context, output, terminal), decryptionKeys };
+    const options = this.restoreOptions(flags, '--for kubernetes');
+    const result = await restoreBackup(withBackup, request, options);
 
-    await withBackup(
-      isOneMember ? await this.keptPrefix(early) : undefined,
-      async (backup, source) => {
-        const { input, plan } = await node.plan(backup, await options.decryptionKeys?.());
-        if (await this.#keepsMember(input.flags)) return;
-        const flags = bumped(backup, input.flags);
-        let data: RestoredData = { members: [], alarms: [] };
-        if (target !== 'nothing') {
-          data = await restore(
-            { path: backup.path, backup, isDisposable: source.isDisposable },
-            output ?? directoriesOf(input),
-            this.restoreOptions(flags, '--for kubernetes'),
-          );
-        }
-        const report = {
-          ...data,
-          snapshot: output && flags['to-snapshot'],
-          revision: backup.revision,
-          bumpRevision: flags['bump-revision'],
-          isForKubernetes: flags.for !== '',
-          isWholeCluster: flags['all-members'],
-          node: plan && (await node.finish(plan, backup, source.name, flags)),
-        };
-        await this.#report(report, output?.isStdout === true);
-      },
-    );
-  }
-
-  async #report(report: RestoreReport, isStdoutTaken: boolean): Promise<void> {
+    if (result.kind === 'kept') {
+      const text = `${shellWord(result.directory)} already has a member, so nothing was restored.`;
+      return this.write(`${isJson(this.format) ? JSON.stringify({ members: [] }) : text}\n`);
+    }
+    const { isForKubernetes } = request;
+    const report = { ...result, snapshot, isForKubernetes, isWholeCluster: flags['all-members'] };
     const text = isJson(this.format) ? reportJson(report) : reportText(report);
-    if (isStdoutTaken) this.terminal.error(text);
+    if (output?.isStdout) terminal.error(text);
     else await this.write(text);
-    if (report.node !== undefined) requireWholeNode(report.node);
+    const shortfall = result.node?.shortfall;
+    if (shortfall !== undefined)
+      throw new CommandFailure(ExitCode.Incomplete, shortfall.message, { hint: shortfall.hint });
   }
 
   /** The summary says what was restored, so the single steps are logged only with `--debug`. */
   protected override get logLevel(): LogLevel {
     return this.parsedArguments.flags.debug === true ? 'info' : 'warn';
-  }
-
-  /**
-   * For `--if-missing`: returns whether the data directory already has a member, and if so tells
-   * the user that nothing is restored.
-   */
-  async #keepsMember(flags: BackupRestoreFlags): Promise<boolean> {
-    if (!flags['if-missing']) return false;
-    const directory = dataDirectoryOf(flags);
-    if (!(await hasMember(nodeFs, directory))) return false;
-    await this.write(
-      isJson(this.format)
-        ? `${JSON.stringify({ members: [] })}\n`
-        : `${shellWord(directory)} already has a member, so nothing was restored.\n`,
-    );
-    return true;
   }
 
   /** Writes some keys or Kubernetes objects of the backup into a running cluster. */
@@ -219,27 +153,4 @@ export default class BackupRestore extends RestoreCommand {
       session.close();
     }
   }
-}
-
-/** Returns the data directories to create. Peer URLs in the flags win over those in the backup. */
-function directoriesOf({ flags, given }: Input): RestoreDestination {
-  if (flags['all-members']) {
-    const initialCluster = given.has('initial-cluster') ? flags['initial-cluster'] : undefined;
-    return { kind: 'all-members', parent: flags['data-dir'], initialCluster };
-  }
-  const member = { kind: 'member', ...memberOf(flags) } as const;
-  if (given.has('initial-cluster') || given.has('initial-advertise-peer-urls'))
-    return { ...member, recordedMembers: 'ignore' };
-  return { ...member, recordedMembers: given.has('name') ? 'adopt' : 'compare' };
-}
-
-/**
- * Returns the flags, with a `--bump-revision` added if `--for kubernetes` is set without one. The
- * restored cluster then starts above any revision that Kubernetes may have seen, so that its
- * clients notice the restore and list their objects again.
- */
-function bumped(snapshot: RecoveredSnapshot, flags: BackupRestoreFlags): BackupRestoreFlags {
-  if (flags.for === '' || flags['bump-revision'] > 0n) return flags;
-  const bump = revisionBumpFor(snapshot, nodeClock.wallMillis());
-  return { ...flags, 'bump-revision': BigInt(bump), 'mark-compacted': true };
 }

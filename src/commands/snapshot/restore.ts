@@ -6,7 +6,7 @@ import { memberOf, RestoreCommand } from '../../cli/frame/bases/restore-command.
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { namedSource } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
-import { restore } from '../../tools/backup/restore/restore.js';
+import { keptPrefixFor, restore } from '../../tools/backup/restore/restore.js';
 import { withSource } from '../../tools/sources/open/open-source.js';
 
 const FLAGS = { ...RESTORE_FLAGS, ...SOURCE_FLAGS };
@@ -49,15 +49,13 @@ export default class SnapshotRestore extends RestoreCommand {
       state: chosenState(flags),
     });
     const words = restoreWords(`${this.invocation.program} snapshot restore`, this.argv, flags);
-    const request = { ...source, restoreWords: words, keptPrefix: await this.keptPrefix(flags) };
-    await withSource(request, async (opened) => {
+    const member = { kind: 'member', ...memberOf(flags), recordedMembers: 'ignore' } as const;
+    const options = this.restoreOptions(flags, '--bump-revision=1000000000 --mark-compacted');
+    const keptPrefix = await keptPrefixFor(member.directory, options);
+    await withSource({ ...source, restoreWords: words, keptPrefix }, async (opened) => {
       const path = await opened.path();
       const { isDisposable, backup } = opened;
-      await restore(
-        { path, isDisposable, backup },
-        { kind: 'member', ...memberOf(flags), recordedMembers: 'ignore' },
-        this.restoreOptions(flags, '--bump-revision=1000000000 --mark-compacted'),
-      );
+      await restore({ path, isDisposable, backup }, member, options);
     });
   }
 }

@@ -1,8 +1,6 @@
 import type { LogLevel } from '../../../base/logger.js';
-import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import type { RestoreOptions } from '../../../tools/backup/restore/restore.js';
 import type { MemberTarget } from '../../../tools/files/snapshot-restore/data-directories.js';
-import { unpackingPrefix } from '../../../tools/files/snapshot-restore/restore-target.js';
 import type { RestoreFormat } from '../../../tools/files/snapshot-restore/snapshot-restore.js';
 import { badArguments } from '../../exit.js';
 import type { RESTORE_FLAGS, RestoreFlags } from '../../files/member-flags.js';
@@ -19,16 +17,11 @@ import { OfflineCommand } from './offline-command.js';
  */
 const DIRECTORY_CHECKS = ['all', 'storage_wal'];
 
-/** Returns the directory to create: that of `--data-dir`, or `NAME.etcd` as in etcd. */
-export function dataDirectoryOf(flags: RestoreFlags): string {
-  return flags['data-dir'] || `${flags.name}.etcd`;
-}
-
-/** Returns the member that the flags describe. */
+/** Returns the member that the flags describe. Its default directory is that of etcd. */
 export function memberOf(flags: RestoreFlags): MemberTarget {
   return {
     name: flags.name,
-    directory: dataDirectoryOf(flags),
+    directory: flags['data-dir'] || `${flags.name}.etcd`,
     walDirectory: flags['wal-dir'] || undefined,
     peerUrls: flags['initial-advertise-peer-urls'],
     initialCluster: flags['initial-cluster'],
@@ -50,18 +43,8 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     if (flags['bump-revision'] > 0n !== flags['mark-compacted']) {
       throw badArguments('--mark-compacted required if --revision-bump > 0');
     }
-    return formatOf(flags.format);
-  }
-
-  /**
-   * Returns the start of the path of a temporary directory into which a compressed or encrypted
-   * snapshot should be unpacked. It is on the file system of the new data directory, so that
-   * the restore can move the snapshot there instead of copying it. Returns undefined if the
-   * snapshot cannot be moved, because it has to be converted to etcdkit's format.
-   */
-  protected async keptPrefix(flags: RestoreFlags): Promise<string | undefined> {
-    if (flags.format !== 'etcd') return undefined;
-    return unpackingPrefix(nodeFs, dataDirectoryOf(flags));
+    if (flags.format === 'etcdkit' || flags.format === 'etcd') return flags.format;
+    throw badArguments(`unknown --format "${flags.format}": use etcdkit or etcd`);
   }
 
   /**
@@ -98,9 +81,4 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     const encoder = this.invocation.program === 'etcdctl' ? [] : [consoleLine];
     return new ToolLogger(this.terminal, this.logLevel, undefined, caller, ...encoder);
   }
-}
-
-function formatOf(text: string): RestoreFormat {
-  if (text === 'etcdkit' || text === 'etcd') return text;
-  throw badArguments(`unknown --format "${text}": use etcdkit or etcd`);
 }

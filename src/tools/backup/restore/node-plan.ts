@@ -1,22 +1,26 @@
 import { basename, dirname, resolve } from 'node:path';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import { TreeReader } from '../../../base/platform/files/read-tree.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { BackupKeyError, type DecryptionKeys } from '../../encryption/encryption-keys.js';
-import { addControlPlane } from '../../pods/control-plane-files.js';
+import { hasMember } from '../../files/snapshot-restore/restore-target.js';
 import { copiedNode, encryptionFilesIn } from '../../pods/copied-node.js';
 import { encryptionFileIn, KUBEADM_MANIFESTS, type NodeFiles } from '../../pods/node-layout.js';
-import { ARCHIVE_LIMITS } from '../included/archive.js';
 import { nodeName } from '../included/archive-name.js';
-import { type AtRestKeys, readAtRestConfig, tryAtRestKeys } from '../included/at-rest-keys.js';
-import { encryptedSamples, type StoredValue } from '../kubernetes-data.js';
-import { KnownMembers } from './known-members.js';
-import { type PodMember, podMemberIn } from './pod-member.js';
+import type { AtRestKeys } from '../included/at-rest-keys.js';
+import { encryptedSamples } from '../kubernetes-data.js';
+import { KnownMembers, outdatedMembersText } from './known-members.js';
+import {
+  type ExplicitSettings,
+  type PodMember,
+  podMemberIn,
+  withPodSettings,
+} from './pod-member.js';
 import type { RecoveredSnapshot } from './recovered-snapshot.js';
+import type { OneMember, RestoreDestination } from './restore.js';
 import { chooseNode, requireRoomFor } from './restore-files.js';
-import { type FilesOfNode, StoredFiles } from './stored-files.js';
+import { type FilesOfNode, StoredFiles, tryKeysOn } from './stored-files.js';
 
 /*
  * Works out what a restore does for a node beyond its data: which member its static pod runs, which
@@ -25,21 +29,24 @@ import { type FilesOfNode, StoredFiles } from './stored-files.js';
  */
 
 export interface NodeRequest {
-  /** The value of `--static-pod`, or kubeadm's directory. Undefined if no member is taken from it. */
+  /** Where the data goes. Undefined if only the included files are restored. */
+  readonly destination: RestoreDestination | undefined;
+  readonly explicit: ExplicitSettings;
+  /** Whether a member that is already in the data directory is kept, instead of being an error. */
+  readonly keepsMember: boolean;
+  /** Only for a single member: the manifest that has its settings, or the directory of that file. */
   readonly staticPods: string | undefined;
   readonly thisNode: NodeFiles;
-  /** The member in this machine's manifest, if it still has one. */
-  readonly localMember: PodMember | undefined;
   /** The directory below which the included files are written. Undefined if they are not wanted. */
   readonly filesRoot: string | undefined;
-  /** The values of `--node` and `--name`. */
+  /** The node whose files are wanted. Default: that of the member, or this host. */
   readonly node: string | undefined;
-  readonly name: string | undefined;
-  readonly keys: DecryptionKeys | undefined;
+  readonly decryptionKeys?: (() => Promise<DecryptionKeys>) | undefined;
+  readonly onWarning: (warning: string) => void;
 }
 
-export interface NodePlan {
-  readonly member: PodMember | undefined;
+/** What this machine and the backups say about a node. */
+interface NodeFacts {
   /** Set if the files are wanted, or were needed for the manifest. */
   readonly files: FilesOfNode | undefined;
   /** What the keys that the node will have make of the data. */
@@ -48,14 +55,57 @@ export interface NodePlan {
   readonly storedNodes: readonly string[];
 }
 
-/** @throws ToolError, and the errors of `StoredFiles.of` */
+export interface PodPlan {
+  readonly member: PodMember;
+  readonly destination: OneMember;
+  /** Whether the machine still had the manifest, so that its control plane may be running. */
+  readonly isLocal: boolean;
+}
+
+export interface NodePlan extends NodeFacts {
+  /** Set if the member is taken from a static pod. */
+  readonly pod: PodPlan | undefined;
+}
+
+/**
+ * Returns undefined if the restore concerns neither a static pod nor included files.
+ * @param localMember the member in this machine's manifest, if it still has one
+ * @throws ToolError, and the errors of `StoredFiles.of`
+ */
 export async function planNode(
   snapshot: RecoveredSnapshot,
   request: NodeRequest,
-): Promise<NodePlan> {
-  const { staticPods, thisNode, localMember, filesRoot } = request;
+  localMember: PodMember | undefined,
+): Promise<NodePlan | undefined> {
+  const { staticPods, filesRoot, explicit, onWarning } = request;
+  if (staticPods === undefined && filesRoot === undefined) return undefined;
+  const { member, ...facts } = await examineNode(snapshot, request, localMember);
+  const started = facts.files && (await memberStartedBy(facts.files));
+  let pod: PodPlan | undefined;
+  if (member !== undefined && request.destination?.kind === 'member') {
+    const destination = await withPodSettings(request.destination, member, explicit, snapshot.path);
+    pod = { member, destination, isLocal: localMember !== undefined };
+  } else if (staticPods !== undefined) {
+    reportNoManifest(request, started);
+  }
+
+  if (started !== undefined) await requireDataOf(started, pod, request);
+  if (pod !== undefined && !request.keepsMember) await requireNoOldMember(pod.destination);
+  if (pod !== undefined && snapshot.hasOtherMembers && explicit.initialCluster === undefined)
+    onWarning(outdatedMembersText(snapshot));
+  for (const warning of facts.files?.warnings ?? []) onWarning(warning);
+  return { ...facts, pod };
+}
+
+/** Finds the node's member and files, and tries the at-rest keys that the node will have. */
+async function examineNode(
+  snapshot: RecoveredSnapshot,
+  request: NodeRequest,
+  localMember: PodMember | undefined,
+): Promise<NodeFacts & { readonly member: PodMember | undefined }> {
+  const { staticPods, thisNode, explicit, filesRoot, decryptionKeys } = request;
   const samples = await encryptedSamples(nodeFs, snapshot.path);
-  const stored = snapshot.stored && new StoredFiles(snapshot.stored, request.keys);
+  const stored = snapshot.stored && new StoredFiles(snapshot.stored, await decryptionKeys?.());
   const hasFiles = stored !== undefined && stored.nodes.length > 0;
   if (filesRoot !== undefined && !hasFiles) {
     const hint = 'only backups that were made with --include or --include-control-plane have them';
@@ -66,33 +116,23 @@ export async function planNode(
     const members = (await KnownMembers.of(snapshot.path)).names;
     // The files of a member are stored under its name, unless they came from `--include` alone.
     const areOfMembers = members.some((member) => stored.nodes.includes(nodeName(member)));
-    const wanted = request.node ?? (areOfMembers ? (request.name ?? localMember?.name) : undefined);
+    const wanted =
+      request.node ?? (areOfMembers ? (explicit.name ?? localMember?.name) : undefined);
     const files = await stored
       .of(chooseNode(stored, wanted, members), samples, 'restore')
       .catch(namingFiles);
     if (filesRoot !== undefined) await requireRoomFor(files.tree, filesRoot);
     const included = staticPods && (await podMemberIn(copiedNode(files.tree), resolve(staticPods)));
-    const plan = { member: localMember ?? (included || undefined), files, storedNodes };
-    if (filesRoot !== undefined) return { ...plan, atRest: files.atRest };
+    const facts = { member: localMember ?? (included || undefined), files, storedNodes };
+    if (filesRoot !== undefined) return { ...facts, atRest: files.atRest };
     // The archive only says where the configuration is. The node will use the one that it has there,
     // and if it has none, the restore of its files checks the keys.
     const paths = (await encryptionFilesIn(files.tree)).filter((path) => thisNode.isFile(path));
-    return { ...plan, atRest: await keysOn(thisNode, paths, paths.length > 0 ? samples : []) };
+    return { ...facts, atRest: await tryKeysOn(thisNode, paths, paths.length > 0 ? samples : []) };
   }
   const path = staticPods && (await encryptionFileIn(thisNode, staticPods));
-  const atRest = await keysOn(thisNode, path ? [path] : [], samples);
+  const atRest = await tryKeysOn(thisNode, path ? [path] : [], samples);
   return { member: localMember, files: undefined, storedNodes, atRest };
-}
-
-async function keysOn(
-  node: NodeFiles,
-  paths: readonly string[],
-  samples: readonly StoredValue[],
-): Promise<AtRestKeys> {
-  return tryAtRestKeys(
-    samples,
-    await Promise.all(paths.map((path) => readAtRestConfig(node, path))),
-  );
 }
 
 function namingFiles(cause: unknown): never {
@@ -102,16 +142,44 @@ function namingFiles(cause: unknown): never {
   });
 }
 
-/** Returns a warning if this machine has the manifest of a member, but not all that its pods need. */
-export async function missingFileWarning({ manifest }: PodMember): Promise<string | undefined> {
-  const reader = new TreeReader(ARCHIVE_LIMITS);
-  await addControlPlane(reader, manifest);
-  const [problem] = reader.problems;
-  return problem && `the static pods may not start: ${shownText(problem)}`;
+/** @throws ToolError, unless the user has already said what the manifest would */
+function reportNoManifest(request: NodeRequest, included: PodMember | undefined): void {
+  const { explicit, staticPods, onWarning } = request;
+  const message = `neither this machine nor the backup has a manifest of kubeadm's etcd in ${staticPods}`;
+  if (explicit.name === undefined || explicit.directory === undefined) {
+    const hint = included
+      ? `the backup has one for ${staticPodFlag(included)}`
+      : 'if you have moved it, name it with --static-pod FILE; only root may read it\nk3s, RKE2, Talos and OpenShift restore a snapshot file themselves, which --to-snapshot FILE writes';
+    throw new ToolError('failed', message, { hint });
+  }
+  onWarning(`${message}, so --name and --data-dir are used instead`);
+}
+
+/** @throws ToolError if the kubelet would start a member without its data, as a new cluster */
+async function requireDataOf(
+  started: PodMember,
+  pod: PodPlan | undefined,
+  { destination, filesRoot }: NodeRequest,
+): Promise<void> {
+  if (filesRoot === undefined || resolve(filesRoot) !== resolve('/')) return;
+  const isRestored = pod && resolve(pod.destination.directory) === resolve(started.directory);
+  const isFilesOnly = destination === undefined;
+  if (isRestored || (isFilesOnly && (await hasMember(nodeFs, started.directory)))) return;
+  const message = `${started.manifest} would start etcd in ${started.directory}, without the restored member`;
+  const hint = `${staticPodFlag(started)} --with-files, without another target, restores both; --files-to DIR writes the files elsewhere`;
+  throw new ToolError('invalid-argument', shownText(message), { hint });
+}
+
+/** @throws ToolError with the steps for a static pod, which restarts if it is only killed */
+async function requireNoOldMember({ directory }: OneMember): Promise<void> {
+  if (!(await hasMember(nodeFs, directory))) return;
+  const hint =
+    'to replace it, move the manifests out of their directory, wait until etcd has stopped, and move the old data away\nif a restore was interrupted after the data, repeat it with --files-to / in place of --with-files';
+  throw new ToolError('failed', `${shellWord(directory)} already has a member`, { hint });
 }
 
 /** Returns the member that the kubelet starts once some files are back in their places. */
-export async function memberStartedBy({ tree }: FilesOfNode): Promise<PodMember | undefined> {
+async function memberStartedBy({ tree }: FilesOfNode): Promise<PodMember | undefined> {
   const manifest = tree.files.find(({ path }) => path.endsWith('/manifests/etcd.yaml'));
   if (manifest === undefined) return undefined;
   return podMemberIn(copiedNode(tree), manifest.path).catch((error: unknown) => {

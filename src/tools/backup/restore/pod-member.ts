@@ -1,4 +1,4 @@
-import { dirname, isAbsolute, join } from 'node:path';
+import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
@@ -10,6 +10,7 @@ import {
   memberSettingsIn,
   type NodeFiles,
 } from '../../pods/node-layout.js';
+import type { OneMember } from './restore.js';
 
 /* For `backup restore --kubeadm`: takes the member to restore from the manifest of its static pod. */
 
@@ -21,6 +22,15 @@ export interface PodMember {
   readonly walDirectory: string;
   readonly peerUrls: string;
   readonly token: string | undefined;
+}
+
+/** The settings that the user has chosen. They win over the manifest, which wins over defaults. */
+export interface ExplicitSettings {
+  readonly name?: string | undefined;
+  readonly directory?: string | undefined;
+  readonly peerUrls?: string | undefined;
+  readonly initialCluster?: string | undefined;
+  readonly token?: string | undefined;
 }
 
 /**
@@ -52,13 +62,47 @@ export async function podMemberIn(
   return undefined;
 }
 
+/** @throws ToolError if the user names another member, which would get this one's URLs */
+export function requireSameName(member: PodMember, { name }: ExplicitSettings): void {
+  if (name === undefined || name === member.name) return;
+  const message = `${member.manifest} runs the member ${member.name}, not ${name}`;
+  const hint =
+    'to restore the member of another node, give --for kubernetes instead of the manifest';
+  throw new ToolError('invalid-argument', shownText(message), { hint });
+}
+
+/** Replaces the defaults in a destination by the settings of a static pod. */
+export async function withPodSettings(
+  destination: OneMember,
+  member: PodMember,
+  explicit: ExplicitSettings,
+  snapshot: string,
+): Promise<OneMember> {
+  requireSameName(member, explicit);
+  const name = member.name || destination.name;
+  const peerUrls = explicit.peerUrls ?? (member.peerUrls || destination.peerUrls);
+  const directory = explicit.directory ?? member.directory;
+  // A restore into another directory must not touch the WAL of the pod.
+  const podWal = resolve(directory) === resolve(member.directory) ? member.walDirectory : '';
+  return {
+    kind: 'member',
+    name,
+    directory,
+    walDirectory: destination.walDirectory ?? (podWal || undefined),
+    peerUrls,
+    initialCluster: explicit.initialCluster ?? (await initialClusterFor(name, peerUrls, snapshot)),
+    recordedMembers: 'ignore',
+  };
+}
+
 /**
  * Returns `--initial-cluster` for a member. That of the manifest will not do: kubeadm lists only the
  * members that existed when the node joined, so the nodes would restore different clusters.
  * @throws ToolError if the snapshot has several members, and this is not one of them
  */
-export async function initialClusterFor(
-  { name, peerUrls }: Pick<PodMember, 'name' | 'peerUrls'>,
+async function initialClusterFor(
+  name: string,
+  peerUrls: string,
   snapshot: string,
 ): Promise<string> {
   const own = { name, peerUrls: peerUrls.split(',') };

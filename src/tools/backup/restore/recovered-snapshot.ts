@@ -242,6 +242,13 @@ async function unpackAny(
   throw failures[0];
 }
 
+/** Like {@link withAdvice}, for a read of a history, which may have needed any of its backups. */
+export function withOtherBackupHint(error: unknown): unknown {
+  if (!(error instanceof ToolError) || !isLostFile(error) || error.hint !== undefined) return error;
+  const hint = '"etcdkit backup list" shows the other backups, and --from STORE/NAME reads one';
+  return new ToolError(error.kind, error.message, { cause: error.cause, hint });
+}
+
 /**
  * For a snapshot without a manifest, which has only one state to restore.
  * @throws ToolError if the user has chosen a revision or a time

@@ -178,13 +178,6 @@ export function isLostFile(error: unknown): error is Error {
   return cause instanceof BackupDamage || isFileRefusal(cause);
 }
 
-/** Like {@link withAdvice}, for a read of a history, which may have needed any of its backups. */
-export function withOtherBackupHint(error: unknown): unknown {
-  if (!(error instanceof ToolError) || !isLostFile(error) || error.hint !== undefined) return error;
-  const hint = '"etcdkit backup list" shows the other backups, and --from STORE/NAME reads one';
-  return new ToolError(error.kind, error.message, { cause: error.cause, hint });
-}
-
 /**
  * If a restore has failed because a file is damaged or refused, adds a hint that names the newest
  * state in the other backups. Returns other errors unchanged.

@@ -8,7 +8,7 @@ import {
   restoreCluster,
   restoreMember,
 } from '../../files/snapshot-restore/data-directories.js';
-import { safeRevisionBump } from '../../files/snapshot-restore/revision-bump.js';
+import { unpackingPrefix } from '../../files/snapshot-restore/restore-target.js';
 import { snapshotFileOf } from '../../files/snapshot-restore/snapshot-file.js';
 import { laterChanges } from '../../replay/examination/later-changes.js';
 import { endsWithBump, hasKubernetesData } from '../kubernetes-data.js';
@@ -22,7 +22,7 @@ export interface RestoreInput extends Pick<DirectoryOptions, 'path' | 'isDisposa
   readonly backup: RecoveredSnapshot | undefined;
 }
 
-interface OneMember extends MemberTarget {
+export interface OneMember extends MemberTarget {
   readonly kind: 'member';
   /**
    * What to do with the members that the snapshot records. `compare` warns if the restored cluster
@@ -194,10 +194,15 @@ async function warnOfLaterChanges(path: string, { onNotice }: RestoreOptions): P
   );
 }
 
-/** Returns the bump for a state that is restored now, from what its store knows of later states. */
-export function revisionBumpFor(snapshot: RecoveredSnapshot, nowMillis: number): number {
-  const { revision, knownRevision, knownMillis, manifest } = snapshot;
-  const missed = revision === undefined ? 0 : Math.max(0, knownRevision - revision);
-  const lastKnownMillis = knownMillis ?? (manifest && Date.parse(manifest.startedAt));
-  return safeRevisionBump(missed, lastKnownMillis === undefined ? 0 : nowMillis - lastKnownMillis);
+/**
+ * Returns the start of the path of a temporary directory into which a compressed or encrypted
+ * snapshot should be unpacked. It is on the file system of the new data directory, so that
+ * the restore can move the snapshot there instead of copying it. Returns undefined if the
+ * snapshot cannot be moved, because it has to be converted to etcdkit's format.
+ */
+export async function keptPrefixFor(
+  directory: string,
+  { format }: RestoreOptions,
+): Promise<string | undefined> {
+  return format === 'etcd' ? unpackingPrefix(nodeFs, directory) : undefined;
 }

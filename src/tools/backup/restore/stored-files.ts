@@ -2,6 +2,7 @@ import { isoText } from '../../../base/period.js';
 import type { FileTree } from '../../../base/platform/files/file-tree.js';
 import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { copiedNode, encryptionFilesIn } from '../../pods/copied-node.js';
+import type { NodeFiles } from '../../pods/node-layout.js';
 import type { BackupStore } from '../../stores/store.js';
 import { readArchive } from '../included/archive.js';
 import { type Archive, archivesIn, nodesOf } from '../included/archive-name.js';
@@ -179,12 +180,19 @@ export class StoredFiles {
       }
       isComplete = !(older instanceof Error);
     }
-    const paths = await encryptionFilesIn(tree);
-    const configs = await Promise.all(
-      paths.map((path) => readAtRestConfig(copiedNode(tree), path)),
-    );
-    return { archive, tree, isComplete, warnings, atRest: tryAtRestKeys(samples, configs) };
+    const atRest = await tryKeysOn(copiedNode(tree), await encryptionFilesIn(tree), samples);
+    return { archive, tree, isComplete, warnings, atRest };
   }
+}
+
+/** Tries the at-rest keys in some configuration files of a node on encrypted values. */
+export async function tryKeysOn(
+  node: NodeFiles,
+  paths: readonly string[],
+  samples: readonly StoredValue[],
+): Promise<AtRestKeys> {
+  const configs = await Promise.all(paths.map((path) => readAtRestConfig(node, path)));
+  return tryAtRestKeys(samples, configs);
 }
 
 function lackOf({ failures, unconfigured }: AtRestKeys): string | undefined {

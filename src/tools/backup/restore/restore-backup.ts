@@ -1,0 +1,139 @@
+import { goErrorText } from '../../../base/platform/files/file-error-text.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { shownText } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { hasMember } from '../../files/snapshot-restore/restore-target.js';
+import { safeRevisionBump } from '../../files/snapshot-restore/revision-bump.js';
+import { type AtRestKeys, untriedKeyNotes } from '../included/at-rest-keys.js';
+import { type NodeRequest, planNode } from './node-plan.js';
+import { type FinishedRestore, filesCommand, podSteps, type StepOptions } from './node-steps.js';
+import { type PodMember, podMemberIn, requireSameName } from './pod-member.js';
+import type { RecoveredSnapshot } from './recovered-snapshot.js';
+import { keptPrefixFor, type RestoredData, type RestoreOptions, restore } from './restore.js';
+import { restoreFiles } from './restore-files.js';
+import type { FilesOfNode } from './stored-files.js';
+
+const API_SERVER_FILE = /\/(pki\/sa\.key|kube-apiserver\.yaml)$/;
+
+export interface RestoreRequest extends NodeRequest, StepOptions {
+  /** Whether the revision is bumped even if the options name no bump. */
+  readonly isForKubernetes: boolean;
+}
+
+/**
+ * Unpacks the chosen state, at `keptPrefix` if that is given, and runs `work` with it. The caller
+ * supplies this, because pipes and temporary files are the job of `sources/`, a higher layer.
+ */
+export type WithBackup<Source = { readonly name: string; readonly isDisposable: boolean }> = <T>(
+  keptPrefix: string | undefined,
+  work: (backup: RecoveredSnapshot, source: Source) => Promise<T>,
+) => Promise<T>;
+
+export interface RestoredBackup extends RestoredData {
+  readonly kind: 'restored';
+  /** The revision of the keys; undefined if the snapshot has no manifest. */
+  readonly revision: number | undefined;
+  readonly bumpRevision: bigint;
+  readonly node: RestoredNode | undefined;
+}
+
+export type RestoreResult = RestoredBackup | { readonly kind: 'kept'; readonly directory: string };
+
+/** What a restore has done for a node beyond its data. */
+export interface RestoredNode {
+  /** The files that were written, below `root`. */
+  readonly files: (FilesOfNode & { readonly root: string }) | undefined;
+  readonly atRest: AtRestKeys;
+  /** What is left to do, if the member was taken from a static pod. */
+  readonly steps: readonly string[] | undefined;
+  /** Set if the node is known to lack something. */
+  readonly shortfall: Shortfall | undefined;
+}
+
+type Shortfall = { readonly message: string; readonly hint?: string };
+
+/**
+ * Restores a backup: plans the node, writes the data, and then puts the included files back.
+ * @throws ToolError, and the errors that `backupError` translates
+ */
+export async function restoreBackup(
+  withBackup: WithBackup,
+  request: RestoreRequest,
+  options: RestoreOptions,
+): Promise<RestoreResult> {
+  const { explicit, staticPods, thisNode } = request;
+  const isKept = async (directory: string): Promise<boolean> =>
+    request.keepsMember && hasMember(nodeFs, directory);
+  const localMember = staticPods ? await podMemberIn(thisNode, staticPods) : undefined;
+  if (localMember !== undefined) requireSameName(localMember, explicit);
+  const directory = knownDirectory(request, localMember);
+  if (directory !== undefined && (await isKept(directory))) return { kind: 'kept', directory };
+
+  const keptPrefix = directory && (await keptPrefixFor(directory, options));
+  return withBackup(keptPrefix, async (backup, { name: location, isDisposable }) => {
+    const plan = await planNode(backup, request, localMember);
+    const destination = plan?.pod?.destination ?? request.destination;
+    // The directory may have become known only now, from a manifest in the backup.
+    if (destination?.kind === 'member' && (await isKept(destination.directory)))
+      return { kind: 'kept', directory: destination.directory };
+
+    const token = explicit.token ?? (plan?.pod?.member.token || options.token);
+    const bumpRevision = options.bumpRevision || (request.isForKubernetes ? bumpFor(backup) : 0n);
+    const input = { path: backup.path, backup, isDisposable };
+    const data = destination
+      ? await restore(input, destination, { ...options, token, bumpRevision })
+      : { members: [], alarms: [] };
+    const finished = plan && { ...request, ...plan, backup, location, bumpRevision };
+    const node = finished && (await restoreNode(finished, request.filesRoot));
+    return { kind: 'restored', ...data, revision: backup.revision, bumpRevision, node };
+  });
+}
+
+/** Returns the data directory of a single member, unless only the backup can tell which it is. */
+function knownDirectory(request: NodeRequest, local: PodMember | undefined): string | undefined {
+  const { destination, staticPods, explicit } = request;
+  if (staticPods !== undefined) return explicit.directory ?? local?.directory;
+  return destination?.kind === 'member' ? destination.directory : undefined;
+}
+
+/**
+ * Returns a bump above any revision that Kubernetes may have seen, from what the store knows of
+ * later states. Its clients then notice the restore, and list their objects again.
+ */
+function bumpFor({ revision, knownRevision, knownMillis, manifest }: RecoveredSnapshot): bigint {
+  const missed = revision === undefined ? 0 : Math.max(0, knownRevision - revision);
+  const lastKnownMillis = knownMillis ?? (manifest && Date.parse(manifest.startedAt));
+  const ageMillis = lastKnownMillis === undefined ? 0 : nodeClock.wallMillis() - lastKnownMillis;
+  return BigInt(safeRevisionBump(missed, ageMillis));
+}
+
+/** Writes the included files below `root`, if they are wanted, and works out what is left to do. */
+async function restoreNode(finished: FinishedRestore, root?: string): Promise<RestoredNode> {
+  const { pod, atRest, onWarning } = finished;
+  const files = finished.files && root !== undefined ? { ...finished.files, root } : undefined;
+  if (files !== undefined) {
+    const warning = await restoreFiles(files.tree, files.root).catch((cause: unknown) => {
+      const hint = `correct that, and restore the remaining files with:\n  ${filesCommand(finished, files.archive.node, files.root)}`;
+      throw new ToolError('io', shownText(goErrorText(cause)), { cause, hint });
+    });
+    if (warning !== undefined) onWarning(warning);
+  }
+  for (const note of untriedKeyNotes(atRest)) onWarning(note);
+  const steps = pod && (await podSteps(pod, finished));
+  return { files, atRest, steps, shortfall: shortfallOf(files, atRest) };
+}
+
+function shortfallOf(files: FilesOfNode | undefined, atRest: AtRestKeys): Shortfall | undefined {
+  if (atRest.failures.length > 0) {
+    const hint =
+      'the API server cannot read such values until its configuration has their key; --files-to DIR writes the files of the backup, if it includes any';
+    return { message: atRest.failures.join('\n'), hint };
+  }
+  // A node with etcd alone has no use for at-rest keys.
+  const hasApiServer = files?.tree.files.some(({ path }) => API_SERVER_FILE.test(path));
+  if (hasApiServer && atRest.unconfigured.length > 0)
+    return { message: `the restored files lack ${atRest.unconfigured.join(' and ')}` };
+  const message = 'some files are missing, because they could not be read when the backup was made';
+  return files?.isComplete === false ? { message } : undefined;
+}
