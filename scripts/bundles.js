@@ -51,6 +51,7 @@ const TOOLS = {
   ],
   backup: ['tools/backup/making', 'tools/backup/retention', 'tools/backup/metrics'],
   history: [
+    'tools/backup/reading',
     'tools/sources/open/places.ts',
     'tools/sources/open/stored-history.ts',
     'tools/sources/history',

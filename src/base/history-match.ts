@@ -133,3 +133,9 @@ function isImpossible({ revision, before, after, isLater, hasSameValue }: KeyCom
   if (before.createRevision !== after.createRevision) return true;
   return isUnchanged ? after.version !== before.version : after.version <= before.version;
 }
+
+/** Where one source ends and another goes on, and how far they are proven to be one history. */
+export interface Join {
+  readonly revision: number;
+  readonly provenRevision: number;
+}

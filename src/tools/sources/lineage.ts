@@ -1,20 +1,6 @@
-import type { RevisionSpan } from './source.js';
+import type { Restore } from '../backup/reading/store-reader.js';
 
-/** A branch point that a history passes. */
-export interface Restore {
-  /** The timeline that began with it, and the one from which that has branched. */
-  readonly timeline: number;
-  readonly parent: number;
-  /** The last revision that both are known to share. */
-  readonly revision: number;
-  /** False if the restored revision may be a later one. */
-  readonly isExact: boolean;
-  readonly bumpedTo: number | undefined;
-  /** The stored revisions of the parent that the restore has dropped, as far as they are known. */
-  readonly dropped: RevisionSpan | undefined;
-  /** When the first backup of the new timeline began. The restore was earlier. */
-  readonly beforeMillis: number;
-}
+export type { Restore };
 
 /** A timeline of a store, whose ancestors are added on demand (`history/stored-lineage.ts`). */
 export interface Lineage {

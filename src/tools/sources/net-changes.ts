@@ -3,15 +3,10 @@ import { compareKey } from '../../base/history-match.js';
 import { joinKeys } from '../../base/key-join.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { deletionOf } from '../files/keys/changes.js';
 import { isUncertainAt } from './abilities.js';
 import { narrowPages } from './narrow-pages.js';
-import {
-  deletionOf,
-  keyAt,
-  type RevisionSpan,
-  type SourceChange,
-  type SourceRange,
-} from './source.js';
+import { keyAt, type RevisionSpan, type SourceChange, type SourceRange } from './source.js';
 import type { SourceState } from './source-diff.js';
 
 /*

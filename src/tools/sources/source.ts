@@ -1,11 +1,12 @@
-import { EMPTY_BYTES, type KeyText, keyBytes } from '../../base/bytes.js';
+import { EMPTY_BYTES, keyBytes } from '../../base/bytes.js';
 import type { LogPosition } from '../../base/history-match.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
 import type { RangeBounds } from '../../base/range-bounds.js';
-import type { TimeBounds, TimeEvidence } from '../../base/time-span.js';
+import type { TimeEvidence } from '../../base/time-span.js';
 import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
+import type { CountedChanges, RevisionSpan, SourceChange } from '../files/keys/changes.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
 import type { CheckedSource } from './completeness.js';
 
@@ -28,16 +29,11 @@ export interface SourceRange {
 export const ALL_KEYS: SourceRange = { key: FROM_KEY_END, rangeEnd: FROM_KEY_END };
 
 export { prefixRange } from '../../base/key-range.js';
+export type { CountedChanges, RevisionSpan, SourceChange };
 
 /** Returns the rest of a range after `key`. */
 function rangeAfter({ rangeEnd }: SourceRange, key: Uint8Array): SourceRange {
   return { key: Buffer.concat([key, FROM_KEY_END]), rangeEnd };
-}
-
-/** Consecutive revisions. Both ends are included. */
-export interface RevisionSpan {
-  readonly from: number;
-  readonly to: number;
 }
 
 /** Revisions whose states cannot be read, apart from the last. */
@@ -145,32 +141,6 @@ export interface ChangesRequest {
    * or skipped.
    */
   readonly onStoredBytes?: ((bytes: number) => void) | undefined;
-}
-
-/** A put or a deletion. */
-export interface SourceChange {
-  readonly isDelete: boolean;
-  /** For a deletion only `key` and `modRevision` are set. */
-  readonly keyValue: KeyValue;
-  /**
-   * Set if this is the net change of a key across a gap, which may stand for several changes. A put
-   * has its true revision. The revision of a deletion is not known, so it has the last one of the
-   * gap.
-   */
-  readonly gap?: RevisionSpan | undefined;
-  /** Set if the time is stored with the change. */
-  readonly time?: TimeBounds | undefined;
-}
-
-/** How often each key has changed in some revisions. */
-export interface CountedChanges extends RevisionSpan {
-  readonly time: TimeBounds;
-  keys(): Iterable<{ readonly key: KeyText; readonly changes: number; readonly deletions: number }>;
-}
-
-export function deletionOf(key: Buffer, modRevision: number): SourceChange {
-  const unset = { createRevision: 0, version: 0, value: EMPTY_BYTES, lease: 0n };
-  return { isDelete: true, keyValue: { key, modRevision, ...unset } };
 }
 
 export function changesOf(events: readonly Event[]): SourceChange[] {

@@ -1,9 +1,6 @@
 import { compareLogs } from '../../base/history-match.js';
 import type { StatusResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { keyText, logPositionOf, problemOf } from '../backup/manifest.js';
-import { type Chain, furthestOf } from '../backup/segments/chain.js';
-import { inventoryWithin } from '../backup/stores/inventory-within.js';
-import { latestTimelineOf, type StoreTimeline } from '../backup/timelines.js';
+import { type TimelineOutline, timelinesWithin } from '../backup/reading/store-reader.js';
 
 /*
  * Finds the timeline that the undo of a write names. Only manifests are read, because a write must
@@ -27,28 +24,27 @@ interface TimelineSearch {
  * @throws if a store or the cluster does not answer
  */
 export async function presentTimeline(search: TimelineSearch): Promise<number | undefined> {
-  const inventories = await Promise.all(
-    search.stores.map((store) => inventoryWithin(store, MAX_WAIT_MILLIS)),
+  const listings = await Promise.all(
+    search.stores.map((store) => timelinesWithin(store, MAX_WAIT_MILLIS)),
   );
   // The cluster is asked last, so that a continuous backup cannot be ahead of its answer.
   const status = await search.status();
   const clusterId = status.header?.clusterId.toString(16);
-  const numbers = inventories
-    .flatMap(({ timelines }) => latestTimelineOf(timelines, clusterId) ?? [])
+  const numbers = listings
+    .flatMap((timelines) => timelines.findLast((each) => each.clusterId === clusterId) ?? [])
     .map((each) => (canConfirm(each, status, search.hasKey) ? each.number : undefined));
   return new Set(numbers).size === 1 ? numbers[0] : undefined;
 }
 
 /** Whether the end of a timeline can be read, and nothing shows a restore after it. */
-function canConfirm({ chains }: StoreTimeline, status: StatusResponse, hasKey: boolean): boolean {
-  const { manifest, end } = furthestOf(chains) as Chain;
-  if (problemOf(manifest) !== undefined || (keyText(manifest) !== 'none' && !hasKey)) return false;
-  const stored = logPositionOf(manifest);
+function canConfirm(timeline: TimelineOutline, status: StatusResponse, hasKey: boolean): boolean {
+  const { backupPosition: stored, lastRevision, isDamaged, isEncrypted } = timeline;
+  if (isDamaged || (isEncrypted && !hasKey)) return false;
   const present = {
     revision: status.header?.revision ?? 0,
     term: Number(status.raftTerm),
     index: Number(status.raftIndex),
   };
-  const hasGoneBack = present.revision <= stored.revision || present.revision < end.revision;
+  const hasGoneBack = present.revision <= stored.revision || present.revision < lastRevision;
   return !hasGoneBack && compareLogs(stored, present) === undefined;
 }

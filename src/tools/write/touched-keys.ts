@@ -16,13 +16,13 @@ import {
   STATUS_UPDATES,
 } from '../decoding/routine-changes.js';
 import { requireKnownKinds } from '../decoding/selection-matches.js';
+import { deletionOf } from '../files/keys/changes.js';
 import { Autoscalers } from '../read/autoscalers.js';
 import { partsIn } from '../sources/abilities.js';
 import { revisionBefore } from '../sources/gaps.js';
 import { type KeyChange, keyHistory } from '../sources/key-history.js';
 import { findRegistryPrefix, selectChanges } from '../sources/selected-objects.js';
 import {
-  deletionOf,
   type KeySource,
   keyAt,
   prefixRange,

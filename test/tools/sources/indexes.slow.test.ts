@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { boundsOf } from '../../../src/base/range-bounds.js';
 import BackupVerify from '../../../src/commands/backup/verify.js';
 import Get from '../../../src/commands/get.js';
 import History from '../../../src/commands/history.js';
@@ -10,6 +11,7 @@ import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { encodeTombstone } from '../../../src/protocol/proto/hot/key-value.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
+import { openChains } from '../../../src/tools/backup/reading/chain-reader.js';
 import { publishIndex } from '../../../src/tools/backup/segments/index-writer.js';
 import { OpenSegment } from '../../../src/tools/backup/segments/open-segment.js';
 import { parseSegment } from '../../../src/tools/backup/segments/segment.js';
@@ -152,7 +154,7 @@ async function reading(
     indexFiles: new Set(files.map(({ name }) => name)),
     temporaryDirectory: () => tempDir(),
   };
-  const group = storedExtents(chains, access, scope);
+  const group = storedExtents(openChains(chains, access, boundsOf(scope)));
   const changes = group.extents.at(-1) ?? expect.unreachable();
   await work(changes.source, changes).finally(() => group.close());
   return fetched;
@@ -260,7 +262,7 @@ it('a question about quiet keys fetches no segment, and one about a busy key doe
 
 it('indexes count the changes of the files that lie within some revisions', async () => {
   const fetched = await reading(join(root, 'store'), async (_, changes) => {
-    const files = (await changes.counts?.({ from: first + 1, to: Infinity })) ?? [];
+    const files = (await changes.reader?.counts({ from: first + 1, to: Infinity })) ?? [];
     expect(files).toHaveLength(FILES - 1);
     for (const { from, to, time, keys } of files) {
       const within = truth.filter(({ revision }) => from <= revision && revision <= to);

@@ -1,8 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest';
+import { boundsOf } from '../../../src/base/range-bounds.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { encodeTombstone } from '../../../src/protocol/proto/hot/key-value.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
+import { openChains } from '../../../src/tools/backup/reading/chain-reader.js';
 import { OpenSegment } from '../../../src/tools/backup/segments/open-segment.js';
 import { SegmentWriter } from '../../../src/tools/backup/segments/segment-writer.js';
 import { storedExtents } from '../../../src/tools/sources/history/stored-extents.js';
@@ -65,7 +67,8 @@ it('a long row of stored changes has each key at each revision, in any order of 
   const truth = (at: number, revision: number) =>
     versions[at]?.findLast(([made]) => made <= revision)?.[1];
   for (let round = 0; round < 12; round++) {
-    const group = storedExtents(chains, { store, temporaryDirectory: () => tempDir() }, ALL_KEYS);
+    const access = { store, temporaryDirectory: () => tempDir() };
+    const group = storedExtents(openChains(chains, access, boundsOf(ALL_KEYS)));
     const [{ source } = expect.unreachable()] = group.extents;
     const check = async (at: number, revision: number): Promise<void> => {
       const found = await keyAt(source, Buffer.from(`/${at}`), revision);

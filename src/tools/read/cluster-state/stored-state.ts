@@ -6,8 +6,6 @@ import { wireMember } from '../../../member/membership/member.js';
 import { changesAlarms } from '../../../member/replay/outcomes/log-survey.js';
 import { type LoggedRequest, operationOf } from '../../../member/replay/outcomes/logged-request.js';
 import { AlarmType, type ResponseHeader } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import type { RecoveredSnapshot } from '../../backup/restore/recovered-snapshot.js';
-import { UNKNOWN_TTL_SECONDS } from '../../backup/segments/lease-rows.js';
 import { uncommittedWarning } from '../../replay/examination/later-changes.js';
 import { Completeness, damageShortfall, type Shortfall } from '../../sources/completeness.js';
 import type { Source } from '../../sources/open/open-source.js';
@@ -50,12 +48,12 @@ export class StoredState implements ClusterState {
     this.#latest = latest;
     this.#shortfalls = shortfalls;
     const { identity, hardState } = files.wal?.log.reader.outline ?? {};
-    const manifest = source.backup?.manifest;
+    const { fullBackup } = source;
     this.header = {
-      clusterId: identity?.clusterId ?? BigInt(`0x${manifest?.clusterId || 0}`),
-      memberId: identity?.memberId ?? BigInt(`0x${manifest?.memberId || 0}`),
+      clusterId: identity?.clusterId ?? BigInt(`0x${fullBackup?.clusterId || 0}`),
+      memberId: identity?.memberId ?? BigInt(`0x${fullBackup?.memberId || 0}`),
       revision: latest.revision,
-      raftTerm: hardState?.term ?? manifest?.raftTerm ?? 0,
+      raftTerm: hardState?.term ?? fullBackup?.position.term ?? 0,
     };
   }
 
@@ -100,8 +98,9 @@ export class StoredState implements ClusterState {
   async lease(ID: bigint, withKeys: boolean): Promise<LeaseTimes> {
     const { header } = this;
     const grantedTTL = this.#replayFor('leases').lessor.get(ID)?.ttlSeconds;
-    const { manifest, revision } = this.#source.backup ?? {};
-    const isRebuilt = manifest !== undefined && revision !== manifest.revision;
+    const { backup, fullBackup } = this.#source;
+    const revision = backup?.revision;
+    const isRebuilt = fullBackup !== undefined && revision !== fullBackup.revision;
     if (grantedTTL === undefined && isRebuilt) {
       throw new ToolError(
         'failed',
@@ -116,8 +115,7 @@ export class StoredState implements ClusterState {
     }
     if (withKeys) this.#read.add('keys');
     const keys = withKeys ? [...(await this.#latest.keysOfLease(ID))].sort() : [];
-    // A rebuilt state has this TTL for each lease whose own was not stored.
-    const granted = isRebuilt && grantedTTL === UNKNOWN_TTL_SECONDS ? null : grantedTTL;
+    const granted = isRebuilt && grantedTTL === fullBackup.unknownTtlSeconds ? null : grantedTTL;
     return { header, ID, TTL: null, grantedTTL: granted, keys: keys.map((key) => keyBytes(key)) };
   }
 
@@ -149,11 +147,10 @@ export class StoredState implements ClusterState {
   /** Returns what the answers so far may lack. */
   async completeness(): Promise<Completeness> {
     const { database, wal } = this.#files;
-    const { backup } = this.#source;
     const parts = [...this.#read];
     const matters = (logged: LoggedRequest) => parts.some((part) => CHANGES[part](logged));
     const pending = wal && (await uncommittedWarning(wal.log.reader, wal.committed, matters));
-    const caveats = [pending, ...parts.map((part) => backup && backupCaveat(backup, part))];
+    const caveats = [pending, ...parts.map((part) => backupCaveat(this.#source, part))];
     const found = [
       ...(database?.damage ?? []).map(damageShortfall),
       ...this.#shortfalls,
@@ -176,15 +173,15 @@ export class StoredState implements ClusterState {
 }
 
 /** Between its full backups, a store has only keys and their leases. */
-function backupCaveat(backup: RecoveredSnapshot, part: Part): string | undefined {
-  const { manifest, revision = 0, hasOtherMembers, hasOtherUsers } = backup;
-  if (manifest === undefined || part === 'keys') return undefined;
-  const isOtherState = revision !== manifest.revision;
+function backupCaveat({ backup, fullBackup }: Source, part: Part): string | undefined {
+  const { revision = 0, hasOtherMembers, hasOtherUsers } = backup ?? {};
+  if (fullBackup === undefined || part === 'keys') return undefined;
+  const isOtherState = revision !== fullBackup.revision;
   if (part === 'leases')
     return isOtherState
       ? `revision ${revision} is not that of a full backup, so leases without keys are missing.`
       : undefined;
   const mayDiffer = { members: hasOtherMembers, users: hasOtherUsers, alarms: isOtherState }[part];
-  if (!mayDiffer && revision >= manifest.revision) return undefined;
-  return `the ${part === 'users' ? 'users and roles' : part} are those of the full backup of ${manifest.startedAt}, and may have been different at revision ${revision}.`;
+  if (!mayDiffer && revision >= fullBackup.revision) return undefined;
+  return `the ${part === 'users' ? 'users and roles' : part} are those of the full backup of ${fullBackup.startedAt}, and may have been different at revision ${revision}.`;
 }

@@ -1,8 +1,10 @@
+import type { Join } from '../../../base/history-match.js';
 import type { TimeEvidence } from '../../../base/time-span.js';
+import type { ChainReader } from '../../backup/reading/chain-reader.js';
 import { hasLog } from '../abilities.js';
 import type { Shortfall } from '../completeness.js';
 import type { Lineage } from '../lineage.js';
-import type { CountedChanges, KeySource, RevisionSpan, TimesRequest } from '../source.js';
+import type { KeySource, RevisionSpan, TimesRequest } from '../source.js';
 
 /*
  * The building blocks of a joined history (`joined-history.ts`, and ../DESIGN.md with an example).
@@ -34,26 +36,13 @@ export interface Extent {
    * that no other has.
    */
   readonly isLastResort?: true;
-  /** Tells the source that its files after a revision cannot be read. */
-  readonly cutAt?: (revision: number) => void;
-  /**
-   * Only for stored changes: returns the counts in the indexes of the files that lie wholly within
-   * a span.
-   */
-  readonly counts?: (span: RevisionSpan) => Promise<CountedChanges[]>;
-  /** Only for stored changes: returns the size of the files that have changes of a span. */
-  readonly storedBytes?: (span: RevisionSpan) => number;
+  /** Only for stored changes: the reader behind the source, which also knows their files. */
+  readonly reader?: ChainReader;
 }
 
 export interface GrowingLineage extends Lineage {
   /** Adds the ancestors that have the history from a revision on, and returns their extents. */
   reachBack(revision: number): Promise<readonly Extent[]>;
-}
-
-/** Where one source ends and another goes on, and how far they are proven to be one history. */
-export interface Join {
-  readonly revision: number;
-  readonly provenRevision: number;
 }
 
 /** What one place has of one history. */

@@ -143,7 +143,7 @@ export class JoinedHistory implements JoinedSource {
     const counted: CountedChanges[] = [];
     for (const { extent, ...span } of clipped(this.#known.ranges, from, to)) {
       try {
-        counted.push(...((await extent?.counts?.(span)) ?? []));
+        counted.push(...((await extent?.reader?.counts(span)) ?? []));
       } catch (error) {
         await this.#prepareRetry(extent, error);
       }
@@ -315,7 +315,7 @@ export class JoinedHistory implements JoinedSource {
     if (onProgress === undefined) return undefined;
     let [done, total] = [0, 0];
     for (const { extent, ...span } of clipped(this.#known.ranges, from, to))
-      total += extent?.storedBytes?.(span) ?? 0;
+      total += extent?.reader?.storedBytes(span) ?? 0;
     return (bytes) => {
       done += bytes;
       if (bytes > 0) onProgress(Math.min(done, total), total);

@@ -1,8 +1,8 @@
+import { errorMessage } from '../../../base/errors.js';
+import type { Join } from '../../../base/history-match.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { backupError } from '../../backup/backup-error.js';
-import { isLostFile } from '../../backup/restore/restore-advice.js';
-import { SegmentDamage } from '../../backup/segments/continuation.js';
-import { SegmentRefusal } from '../../backup/segments/segment-store.js';
+import { lossOf } from '../../backup/reading/chain-reader.js';
 import { extendTo } from '../abilities.js';
 import type { Lineage } from '../lineage.js';
 import { OtherHistoryError } from '../net-changes.js';
@@ -14,7 +14,6 @@ import {
   type ExtentGroup,
   extentAt,
   extentOf,
-  type Join,
   lastOf,
   type Place,
   unprovenSpans,
@@ -323,7 +322,8 @@ export class KnownExtents {
    * see a gap or an older state.
    */
   #preferOtherBackups(owner: OpenPlace, failed: Extent, error: unknown): boolean {
-    if (!owner.place.triesOtherBackups || failed.isLastResort || !isLostFile(error)) return false;
+    if (!owner.place.triesOtherBackups || failed.isLastResort || !lossOf(error).isOfOneFile)
+      return false;
     // Another read has failed at the same time.
     if (!owner.extents.includes(failed)) return true;
     const canStandIn = ({ source, first, last, isLastResort }: Extent): boolean =>
@@ -332,7 +332,7 @@ export class KnownExtents {
     owner.extents = owner.extents.map((each) =>
       each.source === failed.source ? { ...each, isLastResort: true } : each,
     );
-    this.#tell(`Warning: ${error.message}; looking for the same revisions in other backups`);
+    this.#tell(`Warning: ${errorMessage(error)}; looking for the same revisions in other backups`);
     return true;
   }
 
@@ -345,12 +345,11 @@ export class KnownExtents {
     this.warn(owner.place, error, `a part of ${owner.place.name} is left out`);
     // Another read that failed at the same time has already dropped or shortened this extent.
     if (!owner.extents.includes(extent)) return;
-    const cause = error instanceof ToolError ? error.cause : undefined;
-    const isOfFile = cause instanceof SegmentDamage || cause instanceof SegmentRefusal;
-    const lastReadable = isOfFile ? cause.segment.firstRevision - 1 : -1;
+    const { lastReadable } = lossOf(error);
     owner.extents = owner.extents.flatMap((each) => {
       if (each.source !== extent.source) return each;
-      if (isOfFile) each.cutAt?.(lastReadable);
+      if (lastReadable === undefined) return [];
+      each.reader?.cutAt(lastReadable);
       return each.first > lastReadable ? [] : { ...each, last: Math.min(each.last, lastReadable) };
     });
     if (++owner.losses < MAX_LOSSES) return;

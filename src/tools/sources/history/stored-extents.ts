@@ -1,14 +1,8 @@
-import { judgeHistory } from '../../../base/history-match.js';
 import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../../base/time-span.js';
-import { isDoubtful } from '../../backup/doubt.js';
-import { type Chain, completeMillis, firstRevisionOf } from '../../backup/segments/chain.js';
-import { indexedFile } from '../../backup/segments/segment-index.js';
-import { compareSamples } from '../../backup/timelines/row-sample.js';
-import type { StoredFile } from '../../stores/store.js';
-import type { CountedChanges, RevisionSpan, SourceRange, TimesRequest } from '../source.js';
-import type { StoreAccess } from './chain-rows.js';
-import { ChainSource, RowCache, storedBytes } from './chain-source.js';
-import type { Extent, ExtentGroup, Join } from './extent.js';
+import type { ChainReader, OpenChains } from '../../backup/reading/chain-reader.js';
+import type { TimesRequest } from '../source.js';
+import { ChainSource } from './chain-source.js';
+import type { Extent, ExtentGroup } from './extent.js';
 
 /*
  * Presents the backups of a store as the extents of a joined history, and finds the times of their
@@ -32,84 +26,19 @@ const DATED = { chains: 2, files: 200, revisions: 20_000 };
  */
 const NEAR_SPANS = 1000;
 
-/**
- * Returns the extents of some backups. No file is read until an extent is.
- * @param chains of one history, oldest first
- */
-export function storedExtents(
-  chains: readonly Chain[],
-  access: StoreAccess,
-  scope: SourceRange,
-): ExtentGroup {
-  const cache = new RowCache(chains, access, scope);
-  const sources = chains.map((chain) => new ChainSource(chain, cache));
-  const extents = sources.flatMap((source): Extent[] => {
-    const { revision, compactRevision } = source.chain.manifest;
-    const [first, last] = [Math.max(0, compactRevision), source.chain.end.revision];
-    const rank = isDoubtful(source.chain) ? ({ isLastResort: true } as const) : {};
-    const full = { kind: 'full backup', source, first, last: revision, ...rank } as const;
-    const changes: Extent = {
-      kind: 'stored changes',
-      source,
-      first: revision,
-      last,
-      ...rank,
-      cutAt: source.cutAt,
-      counts: (span) => countsOf(source, span),
-      storedBytes: (span) => storedBytes(source.chain.segments, span),
-    };
+/** Returns the extents of some backups. No file is read until an extent is. */
+export function storedExtents({ readers, joins, close }: OpenChains): ExtentGroup {
+  const extents = readers.flatMap((reader): Extent[] => {
+    const source = new ChainSource(reader);
+    const { compacted, revision, isDoubtful } = reader.backup;
+    const rank = isDoubtful ? ({ isLastResort: true } as const) : {};
+    const full: Extent = { kind: 'full backup', source, first: compacted, last: revision, ...rank };
+    const last = reader.lastRevision;
+    const changes: Extent = { ...full, kind: 'stored changes', first: revision, last, reader };
     return last > revision ? [full, changes] : [full];
   });
-  return {
-    extents,
-    shortfalls: [],
-    joins: joinsToProve(chains),
-    times: (request) => storedTimes(sources, request),
-    close: () => cache.close(),
-  };
-}
-
-/**
- * Returns the joins that were not proven when the later backup was made. Only the manifests are
- * compared here, so that a read does not unpack every later backup.
- */
-function joinsToProve(chains: readonly Chain[]): Join[] {
-  const joins: Join[] = [];
-  let furthest: Chain | undefined;
-  for (const chain of chains.toSorted((a, b) => firstRevisionOf(a) - firstRevisionOf(b))) {
-    const revision = furthest?.end.revision ?? 0;
-    if (furthest !== undefined && !wasComparedByWriter(furthest, chain)) {
-      const match = judgeHistory(revision, compareSamples(furthest.manifest, chain.manifest));
-      joins.push({ revision, provenRevision: match.provenRevision });
-    }
-    if (chain.end.revision >= revision) furthest = chain;
-  }
-  return joins;
-}
-
-/**
- * Whether the writer of a backup had the last rows of an earlier one to compare
- * (`backup/timelines/continuity.ts`). Releases that record no `last_rows` compared none.
- */
-function wasComparedByWriter(earlier: Chain, later: Chain): boolean {
-  const { manifest, end } = earlier;
-  if (end.revision < firstRevisionOf(later) || later.manifest.last_rows === undefined) return false;
-  return manifest.last_rows !== undefined || end.revision > manifest.revision;
-}
-
-/** Returns the names of the indexes and extracts among the files of a store. */
-export function indexFilesOf(files: readonly StoredFile[]): ReadonlySet<string> {
-  return new Set(files.map(({ name }) => name).filter(indexedFile));
-}
-
-async function countsOf(source: ChainSource, span: RevisionSpan): Promise<CountedChanges[]> {
-  const files = fileSpans(source.chain);
-  return (await source.indexes(span)).map(({ index, ...revisions }) => {
-    const file = files.find(({ last }) => revisions.to <= last);
-    const notAfter = Number.isFinite(file?.notAfter) ? file?.notAfter : undefined;
-    const time = { notBefore: file?.notBefore, notAfter };
-    return { ...revisions, time, keys: () => index.entriesFrom('') };
-  });
+  const times = (request: TimesRequest) => storedTimes(readers, request);
+  return { extents, shortfalls: [], joins, times, close };
 }
 
 /**
@@ -118,17 +47,16 @@ async function countsOf(source: ChainSource, span: RevisionSpan): Promise<Counte
  * stored changes cover, estimates from Kubernetes' Leases follow.
  */
 async function* storedTimes(
-  sources: readonly ChainSource[],
+  chains: readonly ChainReader[],
   { moments = [], listed }: TimesRequest,
 ): AsyncGenerator<TimeEvidence> {
-  const times = new StoredTimes(sources);
+  const times = new StoredTimes(chains);
   for (const millis of moments) await times.readAround(millis);
   if (listed !== undefined) await times.readListed(listed);
   yield { name: 'the backups', spans: times.spans };
-  for (const source of times.backupsAfterPauses) {
-    const { revision, compactRevision } = source.chain.manifest;
-    const hasOwnHistory = compactRevision < revision;
-    if (hasOwnHistory) yield await source.leaseTimes();
+  for (const chain of times.backupsAfterPauses) {
+    const hasOwnHistory = chain.backup.compacted < chain.backup.revision;
+    if (hasOwnHistory) yield await chain.leaseTimes();
   }
 }
 
@@ -139,16 +67,16 @@ class StoredTimes {
    * full backup after each such time. That backup may still have the revisions of that time, and
    * the renewals of Kubernetes' Leases among them tell when they were made.
    */
-  readonly backupsAfterPauses = new Set<ChainSource>();
-  readonly #sources: readonly ChainSource[];
+  readonly backupsAfterPauses = new Set<ChainReader>();
+  readonly #chains: readonly ChainReader[];
   /** The times from manifests and from the content of files. */
   readonly #found: TimeSpan[][];
   /** The times from the names of files, only for the backups that matter to the request. */
-  readonly #fromNames = new Map<ChainSource, TimeSpan[]>();
+  readonly #fromNames = new Map<ChainReader, TimeSpan[]>();
 
-  constructor(sources: readonly ChainSource[]) {
-    this.#sources = sources;
-    this.#found = sources.map(({ chain }) => endsOf(chain));
+  constructor(chains: readonly ChainReader[]) {
+    this.#chains = chains;
+    this.#found = chains.map(endsOf);
   }
 
   get spans(): TimeSpan[] {
@@ -157,43 +85,43 @@ class StoredTimes {
 
   /** Reads the files whose changes may have been made at a time. */
   async readAround(millis: number): Promise<void> {
-    const sources = this.#sources;
-    const around = sources.filter(
-      ({ chain }) => startOf(chain) <= millis + EXACT_MILLIS && millis <= chain.untilMillis,
+    const chains = this.#chains;
+    const around = chains.filter(
+      (chain) => chain.backup.startMillis <= millis + EXACT_MILLIS && millis <= chain.untilMillis,
     );
-    for (const source of around) {
-      const files = this.#addFileNames(source);
+    for (const chain of around) {
+      const files = this.#addFileNames(chain);
       const from = files.find(({ notAfter }) => millis <= notAfter)?.first ?? Infinity;
       const to = files.findLast(({ notBefore }) => notBefore <= millis)?.last ?? 0;
-      this.#found.push(spansNear(await source.receipts({ from, to }), millis));
+      this.#found.push(spansNear(await chain.receipts({ from, to }), millis));
     }
-    if (around.some(({ chain }) => completeMillis(chain.manifest) <= millis)) return;
+    if (around.some((chain) => chain.backup.endMillis <= millis)) return;
     // No stored changes cover this time, so the backups on both sides must bound it.
-    const earlier = sources.findLast(({ chain }) => chain.untilMillis < millis);
+    const earlier = chains.findLast((chain) => chain.untilMillis < millis);
     if (earlier !== undefined) this.#addFileNames(earlier);
-    const next = sources.find(({ chain }) => millis < completeMillis(chain.manifest));
+    const next = chains.find((chain) => millis < chain.backup.endMillis);
     if (next !== undefined) this.backupsAfterPauses.add(next);
   }
 
   /** Reads the newest files of the changes that will be listed, up to the limits {@link DATED}. */
   async readListed(listed: NonNullable<TimesRequest['listed']>): Promise<void> {
     const { since = 0, until = Infinity, after = 0 } = listed;
-    const isListed = ({ chain }: ChainSource): boolean =>
-      chain.end.revision > after && chain.untilMillis >= since && startOf(chain) <= until;
+    const isListed = (chain: ChainReader): boolean =>
+      chain.lastRevision > after && chain.untilMillis >= since && chain.backup.startMillis <= until;
     const isListedFile = ({ last, notBefore, notAfter }: TimeSpan): boolean =>
       last > after && notAfter >= since && notBefore <= until;
-    for (const source of this.#sources.filter(isListed).slice(-DATED.chains)) {
-      const files = this.#addFileNames(source).filter(isListedFile).slice(-DATED.files);
+    for (const chain of this.#chains.filter(isListed).slice(-DATED.chains)) {
+      const files = this.#addFileNames(chain).filter(isListedFile).slice(-DATED.files);
       const to = files.at(-1)?.last ?? 0;
       const from = Math.max(files[0]?.first ?? 1, to - DATED.revisions);
-      this.#found.push(await source.receipts({ from, to }));
+      this.#found.push(await chain.receipts({ from, to }));
     }
   }
 
   /** Adds the times that the names of a backup's files tell, and returns them. */
-  #addFileNames(source: ChainSource): TimeSpan[] {
-    const files = this.#fromNames.get(source) ?? fileSpans(source.chain);
-    this.#fromNames.set(source, files);
+  #addFileNames(chain: ChainReader): TimeSpan[] {
+    const files = this.#fromNames.get(chain) ?? chain.fileTimes();
+    this.#fromNames.set(chain, files);
     return files;
   }
 }
@@ -214,10 +142,6 @@ function spansNear(spans: TimeSpan[], millis: number): TimeSpan[] {
   return spans.slice(Math.max(0, lastBefore - NEAR_SPANS), end);
 }
 
-function startOf({ manifest }: Chain): number {
-  return Date.parse(manifest.startedAt);
-}
-
 /**
  * Returns three facts about times that need no file to be read. For a full backup at revision 100
  * with stored changes up to 200, they are:
@@ -225,35 +149,16 @@ function startOf({ manifest }: Chain): number {
  * - Revision 101 was made after the backup began.
  * - Revision 201 was made after the time up to which the stored changes are complete.
  */
-function endsOf(chain: Chain): TimeSpan[] {
-  const { manifest, end, untilMillis } = chain;
-  const { revision } = manifest;
+function endsOf({ backup, lastRevision, untilMillis }: ChainReader): TimeSpan[] {
+  const { revision, startMillis, endMillis } = backup;
   const after = (last: number, millis: number): TimeSpan => {
     const notBefore = millis - EXACT_MILLIS;
     return { first: last + 1, last: last + 1, notBefore, notAfter: Infinity };
   };
   const made = { first: revision, last: revision, notBefore: 0 };
   return [
-    { ...made, notAfter: completeMillis(manifest) },
-    after(revision, startOf(chain)),
-    after(end.revision, untilMillis),
+    { ...made, notAfter: endMillis },
+    after(revision, startMillis),
+    after(lastRevision, untilMillis),
   ];
-}
-
-/**
- * Returns the rough times of the stored changes, from the names of their files. The changes of a
- * file were made between the time in the previous file's name and the time in its own.
- */
-function fileSpans(chain: Chain): TimeSpan[] {
-  const spans: TimeSpan[] = [];
-  let [first, since] = [chain.manifest.revision + 1, startOf(chain)];
-  for (const { end, untilMillis, isBehind } of chain.segments) {
-    // A file that was written while the backup follower was catching up has no time of its own, so
-    // it is dated together with the next file.
-    if (isBehind && end.revision < chain.end.revision) continue;
-    const times = { notBefore: since - EXACT_MILLIS, notAfter: isBehind ? Infinity : untilMillis };
-    if (end.revision >= first) spans.push({ first, last: end.revision, ...times });
-    [first, since] = [end.revision + 1, untilMillis];
-  }
-  return spans;
 }

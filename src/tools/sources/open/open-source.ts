@@ -8,12 +8,14 @@ import {
   type TemporaryDirectory,
   temporaryDirectory,
 } from '../../../base/platform/files/temporary-directory.js';
+import { boundsOf } from '../../../base/range-bounds.js';
 import type { RecoveryTarget } from '../../../base/recovery-target.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import { backupError } from '../../backup/backup-error.js';
+import type { FullBackup } from '../../backup/reading/chain-reader.js';
+import type { StoreListing, StoreReader } from '../../backup/reading/store-reader.js';
 import type { RecoveredSnapshot, UnpackSettings } from '../../backup/restore/recovered-snapshot.js';
-import { type BackupTarget, backupTargets } from '../../backup/stores/backup-location.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { SnapshotFile } from '../../files/snapshots/snapshot-save.js';
@@ -21,7 +23,7 @@ import { ClusterSource } from '../cluster-source.js';
 import type { DatabaseSourceOptions } from '../database-source.js';
 import { isEndpoint } from '../endpoint-text.js';
 import type { ExtentGroup, Place } from '../history/extent.js';
-import { ALL_KEYS, type KeySource } from '../source.js';
+import { ALL_KEYS, type KeySource, type SourceRange } from '../source.js';
 import { asDataDirectory, memberFormOf } from './member-form.js';
 import { receiveStream } from './received-stream.js';
 import { needsUnpacking, requireNoBackups } from './source-kind.js';
@@ -114,6 +116,8 @@ export interface Source {
   readonly name: string;
   /** Set if the location was unpacked. */
   readonly backup: RecoveredSnapshot | undefined;
+  /** The full backup from which it was unpacked; undefined for a snapshot without a manifest. */
+  readonly fullBackup: FullBackup | undefined;
   /** Whether the snapshot was unpacked at `keptPrefix`, and may be moved. */
   readonly isDisposable: boolean;
   /**
@@ -181,15 +185,22 @@ export async function unpacking<T>(
  * Returns the backups in a directory or bucket, or undefined if the location is something else.
  * @throws ToolError
  */
-export async function backupsAt(location: string): Promise<readonly BackupTarget[] | undefined> {
+export async function backupsAt(location: string): Promise<StoreListing | undefined> {
   if ((await isReadOnce(location)) || !(await needsUnpacking(location))) return undefined;
-  const targets = await unpacking({}, () => backupTargets(location));
-  return targets[0]?.manifest === undefined || targets[0].isNamed ? undefined : targets;
+  const listing = await listingOf(location);
+  return listing.kind === 'store' ? listing : undefined;
+}
+
+/** @throws ToolError */
+export async function listingOf(location: string): Promise<StoreListing> {
+  const { listStore } = await import('../../backup/reading/store-reader.js');
+  return unpacking({}, () => listStore(location));
 }
 
 class OpenedSource implements Source {
   readonly name: string;
   backup: RecoveredSnapshot | undefined;
+  fullBackup: FullBackup | undefined;
   readonly #request: SourceRequest;
   #client: Client | undefined;
   /** If the location is a pipe: the path of the file into which it was copied. */
@@ -205,7 +216,7 @@ class OpenedSource implements Source {
    */
   #isPlace = false;
   /** The backups at the location, if they have been listed. */
-  #backups: readonly BackupTarget[] | undefined;
+  #backups: StoreListing | undefined;
   #opening: Promise<void> | undefined;
   #directories = 0;
   readonly #opened: KeySource[] = [];
@@ -265,6 +276,7 @@ class OpenedSource implements Source {
   async #recover(location: string, state: RecoveryTarget): Promise<void> {
     const { readsRevisions, isBackup, onNotice } = this.#request;
     const { recoverSnapshot } = await import('../../backup/restore/recovered-snapshot.js');
+    const { fullBackupOf } = await import('../../backup/reading/chain-reader.js');
     this.backup = await unpacking(this.#request, async (settings) => {
       const directory = await this.temporaryDirectory();
       this.#kept = await this.#keptDirectory();
@@ -273,8 +285,9 @@ class OpenedSource implements Source {
     });
     const { path, manifest, revision, isChosen } = this.backup;
     this.#unpacked = path;
+    this.fullBackup = manifest && fullBackupOf(manifest);
     if (isChosen && !isBackup)
-      onNotice?.(`reading revision ${revision} of the backup ${manifest?.name}`);
+      onNotice?.(`reading revision ${revision} of the backup ${this.fullBackup?.name}`);
   }
 
   get isDisposable(): boolean {
@@ -312,16 +325,24 @@ class OpenedSource implements Source {
    * Opens a store of backups for reading one key, `options.scope`. Only if that key cannot be
    * looked up directly is a snapshot of the whole state built.
    */
-  async #oneKey(backups: readonly BackupTarget[], options: KeysOptions): Promise<KeySource> {
-    const { openStoredKey } = await import('./stored-key.js');
-    const { state = {}, decoding } = this.#request;
+  async #oneKey(backups: StoreListing, options: KeysOptions): Promise<KeySource> {
+    const { openStoredKey } = await import('./places.js');
+    const { state = {} } = this.#request;
     const { scope = ALL_KEYS } = options;
-    const temporaryDirectory = () => this.temporaryDirectory();
-    const wanted = { location: this.name, scope, state, decoding, temporaryDirectory };
-    const keys = await unpacking(this.#request, (settings) =>
-      openStoredKey(backups, { ...settings, ...wanted }),
-    );
+    const keys = await this.#reading(backups, scope, (store) => openStoredKey(store, state, scope));
     return keys === undefined ? this.#ownKeys(options) : this.#keep(keys);
+  }
+
+  #reading<T>(
+    backups: StoreListing,
+    scope: SourceRange,
+    work: (store: StoreReader) => Promise<T>,
+  ): Promise<T> {
+    const temporaryDirectory = () => this.temporaryDirectory();
+    const rows = { scope: boundsOf(scope), decoding: this.#request.decoding, temporaryDirectory };
+    return unpacking(this.#request, async (settings) =>
+      work(await backups.open({ ...settings, ...rows })),
+    );
   }
 
   /** Returns the places to join: those that the user has named, and then those of the context. */
@@ -353,23 +374,11 @@ class OpenedSource implements Source {
     { scope = ALL_KEYS, onProgress }: KeysOptions,
   ): Promise<ExtentGroup> {
     const { extentsOfSource, extentsOfStore } = await import('./places.js');
-    const { others: _, past: __, state, ...shared } = this.#request;
+    const { others: _, past: __, state = {}, ...shared } = this.#request;
     const backups = this.#backups ?? (await backupsAt(location));
     if (backups !== undefined) {
-      const chosen = {
-        location,
-        scope,
-        clusterId,
-        revision: state?.revision,
-        timeMillis: state?.timeMillis,
-        timeline: state?.timeline,
-      };
-      const access = {
-        decoding: shared.decoding,
-        temporaryDirectory: () => this.temporaryDirectory(),
-      };
-      return unpacking(shared, (settings) =>
-        extentsOfStore(backups, { ...settings, ...chosen, ...access }),
+      return this.#reading(backups, scope, (store) =>
+        extentsOfStore(store, state, clusterId, shared.onNotice),
       );
     }
     const log = (await nodeFs.stat(location))?.isDirectory ? walDirectory : undefined;
@@ -417,18 +426,16 @@ class OpenedSource implements Source {
    * there.
    */
   #storedTimes(): DatabaseSourceOptions['storedTimes'] {
-    const backup = this.backup?.manifest?.name;
+    const backup = this.fullBackup?.name;
     if (backup === undefined) return undefined;
     return async (request) => {
       const { timesOfBackup } = await import('./places.js');
       const temporaryDirectory = () => this.temporaryDirectory();
-      return unpacking(this.#request, ({ keys }) =>
-        timesOfBackup(
-          backup,
-          { location: this.name, scope: ALL_KEYS, keys, temporaryDirectory },
-          request,
-        ),
-      );
+      return unpacking(this.#request, async ({ keys }) => {
+        const listing = await listingOf(this.name);
+        const store = await listing.open({ scope: boundsOf(ALL_KEYS), keys, temporaryDirectory });
+        return timesOfBackup(store, backup, request);
+      });
     };
   }
 

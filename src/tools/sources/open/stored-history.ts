@@ -1,8 +1,5 @@
-import { withTimelines } from '../../backup/restore/recovered-snapshot.js';
-import { backupTargets } from '../../backup/stores/backup-location.js';
-import { earlierTimelines } from '../../backup/timelines.js';
 import type { KeySource, SourceRange } from '../source.js';
-import { backupsAt, openSource, type SourceOptions, unpacking } from './open-source.js';
+import { backupsAt, listingOf, openSource, type SourceOptions, unpacking } from './open-source.js';
 import { needsUnpacking } from './source-kind.js';
 
 /* Answers questions about a whole store, whereas `open-source.ts` opens one source. */
@@ -28,11 +25,8 @@ export async function* abandonedTimelines(
 ): AsyncGenerator<AbandonedTimeline> {
   const listed = await backupsAt(location);
   if (listed === undefined) return;
-  const [first] = await unpacking(options, (settings) => withTimelines(listed, settings));
-  const timelines = first?.inventory?.timelines ?? [];
-  const latest = timelines.at(-1);
-  const earlier = latest === undefined ? [] : earlierTimelines(timelines, latest);
-  for (const { number } of earlier.slice(0, MAX_ABANDONED_TIMELINES)) {
+  const earlier = await unpacking(options, (settings) => listed.abandonedTimelines(settings));
+  for (const number of earlier.slice(0, MAX_ABANDONED_TIMELINES)) {
     const state = { timeline: number };
     const opened = await openSource({ ...options, location, state, readsChanges: true });
     try {
@@ -50,8 +44,7 @@ export async function* abandonedTimelines(
  * @throws ToolError
  */
 export async function hasManifests(location: string): Promise<boolean> {
-  if (!(await needsUnpacking(location))) return false;
-  return unpacking({}, async () => (await backupTargets(location))[0]?.manifest !== undefined);
+  return (await needsUnpacking(location)) && (await listingOf(location)).kind !== 'snapshot';
 }
 
 /**
@@ -61,11 +54,5 @@ export async function hasManifests(location: string): Promise<boolean> {
  */
 export async function lastBackupRevision(location: string): Promise<number> {
   if (!(await needsUnpacking(location))) return Infinity;
-  const targets = await unpacking({}, () => backupTargets(location));
-  const [{ inventory, isNamed, manifest } = {}] = targets;
-  const chains = isNamed
-    ? inventory?.chains.filter((chain) => chain.manifest === manifest)
-    : inventory?.timelines.at(-1)?.chains;
-  const revisions = (chains ?? []).map((chain) => chain.manifest.revision);
-  return revisions.length === 0 ? Infinity : Math.max(...revisions);
+  return (await listingOf(location)).lastBackupRevision();
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { ReadAhead } from '../../../src/tools/backup/reading/read-ahead.js';
 import type { Chain } from '../../../src/tools/backup/segments/chain.js';
-import { ReadAhead } from '../../../src/tools/sources/history/read-ahead.js';
 import type { BackupStore } from '../../../src/tools/stores/store.js';
 
 /** Ten backups. Each has a file of changes with an index, a small one without, and a large one. */

@@ -1,7 +1,7 @@
-import type { Chain } from '../../backup/segments/chain.js';
-import { isEmptySegment } from '../../backup/segments/segment.js';
-import { indexFile } from '../../backup/segments/segment-index.js';
 import { type BackupStore, readStored } from '../../stores/store.js';
+import type { Chain } from '../segments/chain.js';
+import { isEmptySegment } from '../segments/segment.js';
+import { indexFile } from '../segments/segment-index.js';
 
 /** The files of this many backups are fetched before their turn. */
 const AHEAD_CHAINS = 2;

@@ -5,7 +5,7 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { lowerBound } from '../../../base/sorted-keys.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
-import { deletionOf, type SourceChange } from '../source.js';
+import { deletionOf, type SourceChange } from '../../files/keys/changes.js';
 
 const PAGE_BYTES = 1024 * 1024;
 /** The first pages stay in memory, so that a small history needs no file. */

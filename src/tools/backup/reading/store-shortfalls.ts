@@ -1,10 +1,14 @@
 import type { RecoveryTarget } from '../../../base/recovery-target.js';
-import { laterOrphan, lostEndWarning } from '../../backup/inventory.js';
-import type { Chain } from '../../backup/segments/chain.js';
-import { millisOfName } from '../../backup/segments/segment.js';
-import type { BackupTarget } from '../../backup/stores/backup-location.js';
-import { latestTimelineOf } from '../../backup/timelines.js';
-import type { Shortfall } from '../completeness.js';
+import { laterOrphan, lostEndWarning } from '../inventory.js';
+import type { Chain } from '../segments/chain.js';
+import { millisOfName } from '../segments/segment.js';
+import type { BackupTarget } from '../stores/backup-location.js';
+import { latestTimelineOf } from '../timelines.js';
+
+export interface StoreShortfall {
+  readonly kind: 'stale-end' | 'unusable-backup' | 'caveat';
+  readonly text: string;
+}
 
 /**
  * Returns the reasons for which answers from a store may be incomplete: backups with an unusable
@@ -21,11 +25,11 @@ export function storeShortfalls(
   targets: readonly BackupTarget[],
   last: Chain,
   { revision = Infinity, timeMillis = Infinity }: RecoveryTarget,
-): Shortfall[] {
+): StoreShortfall[] {
   const inventory = targets[0]?.inventory;
   const readsEnd = revision > last.end.revision && timeMillis > last.untilMillis;
   const lastAt = targets.findIndex(({ manifest }) => manifest === last.manifest);
-  const found: Shortfall[] = [];
+  const found: StoreShortfall[] = [];
   const add = (hidesEnd: boolean, text: string): void => {
     found.push({ kind: readsEnd && hidesEnd ? 'stale-end' : 'unusable-backup', text });
   };

@@ -1,10 +1,10 @@
 import { isoText } from '../../../base/period.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { backupError } from '../../backup/backup-error.js';
-import { KeyTrial } from '../../backup/encryption/key-ids.js';
-import { keyText } from '../../backup/manifest.js';
-import { type Chain, completeMillis } from '../../backup/segments/chain.js';
 import { BackupKeyError } from '../../encryption/encryption-keys.js';
+import { backupError } from '../backup-error.js';
+import { KeyTrial } from '../encryption/key-ids.js';
+import { keyText } from '../manifest.js';
+import { type Chain, completeMillis } from '../segments/chain.js';
 import type { StoreAccess } from './chain-rows.js';
 
 /**

@@ -1,10 +1,10 @@
 import { type KeyText, keyBytes } from '../../../base/bytes.js';
 import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
-import { isIndexLoss, readExtract, readIndex } from '../../backup/segments/index-reader.js';
-import type { Segment } from '../../backup/segments/segment.js';
-import type { SegmentContent } from '../../backup/segments/segment-content.js';
-import type { IndexEntry, SegmentIndex } from '../../backup/segments/segment-index.js';
-import type { SegmentReader } from '../../backup/segments/segment-store.js';
+import { isIndexLoss, readExtract, readIndex } from '../segments/index-reader.js';
+import type { Segment } from '../segments/segment.js';
+import type { SegmentContent } from '../segments/segment-content.js';
+import type { IndexEntry, SegmentIndex } from '../segments/segment-index.js';
+import type { SegmentReader } from '../segments/segment-store.js';
 
 /** The keys of a range that pass a filter. */
 export interface WantedKeys extends RangeBounds {

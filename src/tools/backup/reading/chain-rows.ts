@@ -13,24 +13,24 @@ import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { elementsOf, type LeafPlaces } from '../../../storage/bbolt/leaf.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { BackupDamage } from '../../archives/damage.js';
-import { type UnpackSettings, unpackPlan } from '../../backup/restore/recovered-snapshot.js';
-import type { Chain } from '../../backup/segments/chain.js';
-import { Continuation, SegmentDamage } from '../../backup/segments/continuation.js';
-import { planWith } from '../../backup/segments/recovery-plan.js';
-import type { Segment } from '../../backup/segments/segment.js';
+import type { DecodeOptions } from '../../decoding/decode-value.js';
+import { LeaseClocks } from '../../decoding/lease-clocks.js';
+import type { RevisionSpan } from '../../files/keys/changes.js';
+import type { BackupStore } from '../../stores/store.js';
+import { type UnpackSettings, unpackPlan } from '../restore/recovered-snapshot.js';
+import type { Chain } from '../segments/chain.js';
+import { Continuation, SegmentDamage } from '../segments/continuation.js';
+import { planWith } from '../segments/recovery-plan.js';
+import type { Segment } from '../segments/segment.js';
 import {
   type SegmentContent,
   type SegmentRecord,
   type TimeRecord,
   visitKeyRows,
   visitTimes,
-} from '../../backup/segments/segment-content.js';
-import { indexFile } from '../../backup/segments/segment-index.js';
-import { SegmentReader } from '../../backup/segments/segment-store.js';
-import type { DecodeOptions } from '../../decoding/decode-value.js';
-import { LeaseClocks } from '../../decoding/lease-clocks.js';
-import type { BackupStore } from '../../stores/store.js';
-import type { RevisionSpan } from '../source.js';
+} from '../segments/segment-content.js';
+import { indexFile } from '../segments/segment-index.js';
+import { SegmentReader } from '../segments/segment-store.js';
 import { BlockIndex, type WantedKeys } from './block-index.js';
 import { KeySearch } from './key-search.js';
 import type { ReadAhead } from './read-ahead.js';
@@ -476,18 +476,8 @@ export class ChainRows {
     const isFirstSearch = this.blocks.slice(1).every(({ searching }) => searching === undefined);
     if (isFirstSearch && this.file.keys.length < MAX_SEARCHED_KEYS) search.add(this.file.keys);
     await this.#eachLeaf('key', ({ bytes, count, places }) => {
-      for (let at = 0; at < 2 * count; at += 2) {
-        const keyAt = places[at] as number;
-        const valueAt = places[at + 1] as number;
-        const isDelete = isTombstoneKey(bytes, keyAt, valueAt);
-        search.see(
-          bytes,
-          valueAt,
-          places[at + 2] as number,
-          mainRevisionOf(bytes, keyAt),
-          isDelete,
-        );
-      }
+      for (let at = 0; at < 2 * count; at += 2)
+        search.see(bytes, places[at] as number, places[at + 1] as number, places[at + 2] as number);
       search.keep(this.file, this.scope);
       return this.#endBatch();
     });
@@ -519,15 +509,7 @@ export class ChainRows {
 
   async #searchChanges(block: Block, search: KeySearch): Promise<void> {
     for await (const [, content] of this.#contentsOf(block)) {
-      visitKeyRows(content, (bytes, keyAt, valueAt, end) => {
-        search.see(
-          bytes,
-          valueAt,
-          end,
-          mainRevisionOf(bytes, keyAt),
-          isTombstoneKey(bytes, keyAt, valueAt),
-        );
-      });
+      visitKeyRows(content, (bytes, keyAt, valueAt, end) => search.see(bytes, keyAt, valueAt, end));
       search.keep(this.file, this.scope);
       await this.#endBatch();
     }

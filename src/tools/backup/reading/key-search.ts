@@ -1,6 +1,7 @@
 import { EMPTY_BYTES, type KeyText, keyBytes } from '../../../base/bytes.js';
 import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import { keyOf, PlainKeyValue } from '../../../protocol/proto/hot/key-value.js';
+import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import type { RowFile } from './row-file.js';
 
 /**
@@ -51,10 +52,11 @@ export class KeySearch {
   }
 
   /**
-   * Looks at one row, whose encoded KeyValue is `bytes[start, end)`. The bytes are not copied, and
-   * their owner may reuse them, so call {@link keep} before the next `await`.
+   * Looks at one row, whose revision is in `bytes[keyAt, start)`, and whose encoded KeyValue is
+   * `bytes[start, end)`. The bytes are not copied, and their owner may reuse them, so call
+   * {@link keep} before the next `await`.
    */
-  see(bytes: Buffer, start: number, end: number, revision: number, isDelete: boolean): void {
+  see(bytes: Buffer, keyAt: number, start: number, end: number): void {
     const plain = this.#plain;
     const wanted = plain.read(bytes, start, end)
       ? this.#find(bytes, plain.keyStart, plain.keyEnd)
@@ -63,8 +65,8 @@ export class KeySearch {
     if (wanted.bytes === undefined) this.#found.push(wanted);
     wanted.bytes = bytes;
     wanted.start = start;
-    wanted.end = isDelete ? start : end;
-    wanted.revision = revision;
+    wanted.end = isTombstoneKey(bytes, keyAt, start) ? start : end;
+    wanted.revision = mainRevisionOf(bytes, keyAt);
   }
 
   /**

@@ -1,0 +1,359 @@
+import { EMPTY_BYTES, type KeyText, keyBytes } from '../../../base/bytes.js';
+import type { Join, LogPosition } from '../../../base/history-match.js';
+import { isOneKey, isWithin, type RangeBounds } from '../../../base/range-bounds.js';
+import {
+  EXACT_MILLIS,
+  type TimeBounds,
+  type TimeEvidence,
+  type TimeSpan,
+} from '../../../base/time-span.js';
+import { ToolError } from '../../../base/tool-error.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import type { CountedChanges, RevisionSpan, SourceChange } from '../../files/keys/changes.js';
+import { isDoubtful } from '../doubt.js';
+import { logPositionOf, type Manifest } from '../manifest.js';
+import { isLostFile } from '../restore/restore-advice.js';
+import { type Chain, chainOf, completeMillis } from '../segments/chain.js';
+import { SegmentDamage } from '../segments/continuation.js';
+import { UNKNOWN_TTL_SECONDS } from '../segments/lease-rows.js';
+import type { Segment } from '../segments/segment.js';
+import { SegmentRefusal } from '../segments/segment-store.js';
+import type { WantedKeys } from './block-index.js';
+import { joinsToProve } from './chain-choice.js';
+import type { Block, ChainRows, Changes, StoreAccess } from './chain-rows.js';
+import { withMissingKeyHint } from './missing-key.js';
+import { EVERY_KEY, RowCache } from './row-cache.js';
+
+/*
+ * Reads the keys, changes and times of a *chain*, which is a full backup with the changes that were
+ * stored after it. No database is rebuilt: `chain-rows.ts` fetches only the files that a read
+ * needs. Other folders get their chains from `store-reader.ts`.
+ */
+
+const BATCH = { changes: 1000, bytes: 4 * 1024 * 1024 };
+/** The results of a request's `keyFilter` are cached for this many keys. */
+const MAX_FILTERED_KEYS = 100_000;
+
+/** What is known of a full backup without fetching it. */
+export interface FullBackup {
+  readonly name: string;
+  /** Both ids are hexadecimal. */
+  readonly clusterId: string;
+  readonly memberId: string;
+  readonly position: LogPosition;
+  /** It has the states from `compacted` up to `revision`. */
+  readonly compacted: number;
+  readonly revision: number;
+  readonly startedAt: string;
+  /** Its snapshot was taken between these two times. */
+  readonly startMillis: number;
+  readonly endMillis: number;
+  /** Whether the member had reported that its data may be wrong. */
+  readonly isDoubtful: boolean;
+  /** A state that is rebuilt from it has this TTL for each lease whose own was not stored. */
+  readonly unknownTtlSeconds: number;
+}
+
+/** Chains of one history, which share what they fetch until they are closed. */
+export interface OpenChains {
+  /** Oldest first. */
+  readonly readers: readonly ChainReader[];
+  /** The joins between them that their writers have not proven. */
+  readonly joins: readonly Join[];
+  close(): Promise<void>;
+}
+
+/** Gives the time of a revision. */
+type Clock = (revision: number) => TimeBounds | undefined;
+
+interface ChangesOptions {
+  /** Dates the revisions inside the full backup, which has no times, from its `leaseTimes`. */
+  readonly estimateTimes: (leaseTimes: TimeEvidence) => Clock;
+  /** Is called with the size of the files of changes that have been read or skipped. */
+  readonly onStoredBytes?: ((bytes: number) => void) | undefined;
+}
+
+/** Fetches nothing yet. Only the rows within `scope` are kept, until other keys are read. */
+export function openChains(
+  chains: readonly Chain[],
+  access: StoreAccess,
+  scope: RangeBounds,
+): OpenChains {
+  const cache = new RowCache(chains, access, scope);
+  const readers = chains.map((chain) => new ChainReader(chain, cache));
+  return { readers, joins: joinsToProve(chains), close: () => cache.close() };
+}
+
+/** The caller asks only for revisions that the chain has. {@link lossOf} explains a failed read. */
+export class ChainReader {
+  /** The path or URL of the full backup. */
+  readonly location: string;
+  readonly backup: FullBackup;
+  #chain: Chain;
+  readonly #cache: RowCache;
+  /** For each lease of a key that {@link page} has returned: the revision of that key. */
+  readonly #leased = new Map<bigint, number>();
+
+  constructor(chain: Chain, cache: RowCache) {
+    this.location = cache.access.store.locate(chain.manifest.file.name);
+    this.backup = fullBackupOf(chain.manifest);
+    this.#chain = chain;
+    this.#cache = cache;
+  }
+
+  get lastRevision(): number {
+    return this.#chain.end.revision;
+  }
+
+  /** The time up to which the stored changes are complete. */
+  get untilMillis(): number {
+    return this.#chain.untilMillis;
+  }
+
+  /** Forgets the files of changes after a revision, because one of them cannot be read. */
+  cutAt(revision: number): void {
+    const kept = this.#chain.segments.filter(({ firstRevision }) => firstRevision <= revision);
+    this.#chain = chainOf(this.#chain.manifest, kept);
+  }
+
+  /** Returns the first keys of a range at a revision, and the `next` key if there are more. */
+  page(
+    keys: RangeBounds,
+    revision: number,
+    { limit, keysOnly }: { readonly limit: number; readonly keysOnly?: boolean | undefined },
+  ): Promise<{ readonly keyValues: KeyValue[]; readonly next?: Buffer }> {
+    const shown = (keyValue: KeyValue): KeyValue => {
+      if (keysOnly) return { ...keyValue, key: Buffer.from(keyValue.key), value: EMPTY_BYTES };
+      if (keyValue.lease !== 0n) this.#leased.set(keyValue.lease, keyValue.modRevision);
+      return keyValue;
+    };
+    return this.#using(keys, async (rows) => {
+      if (isOneKey(keys)) {
+        const found = await rows.keyAt(keys.start, revision, (key) =>
+          this.#cache.findInEarlierRows(this.#chain, key),
+        );
+        return { keyValues: found ? [shown(found)] : [] };
+      }
+      await rows.loadUpTo(revision, keys);
+      const { file } = rows;
+      const keyValues: KeyValue[] = [];
+      for (const key of file.keysFrom(keys.start)) {
+        if (!isWithin(key, keys)) break;
+        const { last } = file.around(key, revision);
+        if (last === undefined || file.isDeletion(last)) continue;
+        if (keyValues.length === limit) return { keyValues, next: keyBytes(key) };
+        keyValues.push(shown((await file.read(last)).keyValue));
+      }
+      return { keyValues };
+    });
+  }
+
+  /** Yields the changes of some keys with their times, in batches, in revision order. */
+  async *changes(
+    wanted: WantedKeys,
+    span: RevisionSpan,
+    { estimateTimes, onStoredBytes }: ChangesOptions,
+  ): AsyncGenerator<SourceChange[]> {
+    const held = await this.#cache.hold(this.#chain, wanted);
+    const { rows } = held;
+    try {
+      const blocks = blocksIn(rows, span);
+      if (blocks.some(({ index }) => index)) this.#cache.readAhead.noteRead(this.#chain);
+      const isWanted = keyTest(wanted);
+      for await (const [{ segments }, changes] of rows.changesOf(blocks, wanted)) {
+        const isFullBackup = segments.length === 0;
+        const clock = isFullBackup ? estimateTimes(await rows.leaseTimes()) : receiptClock(changes);
+        yield* changesIn(rows, changes, clock, isWanted, span);
+        onStoredBytes?.(storedBytes(segments, span));
+      }
+    } catch (error) {
+      held.hasFailed = true;
+      throw await withMissingKeyHint(error, this.#chain, this.#cache.chains, this.#cache.access);
+    } finally {
+      held.users--;
+    }
+  }
+
+  storedBytes(span: RevisionSpan): number {
+    return storedBytes(this.#chain.segments, span);
+  }
+
+  /** Returns the counts in the readable indexes of the files that lie wholly within a span. */
+  counts(span: RevisionSpan): Promise<CountedChanges[]> {
+    const files = this.fileTimes();
+    return this.#using(undefined, async (rows) => {
+      // A file whose first revisions are also in the previous file is left out, because its index
+      // would count those changes a second time.
+      const within = rows.blocks.filter(
+        ({ from, to, segments }) =>
+          span.from <= from && to <= span.to && segments[0]?.firstRevision === from,
+      );
+      if (within.length > 0) this.#cache.readAhead.noteRead(this.#chain);
+      await rows.readIndexes(within);
+      return within.flatMap(({ from, to, index }) => {
+        const content = index?.content;
+        const file = files.find(({ last }) => to <= last);
+        const notAfter = Number.isFinite(file?.notAfter) ? file?.notAfter : undefined;
+        const time = { notBefore: file?.notBefore, notAfter };
+        return content ? { from, to, time, keys: () => content.entriesFrom('') } : [];
+      });
+    });
+  }
+
+  /**
+   * Returns the rough times of the stored changes, from the names of their files. The changes of a
+   * file were made between the time in the previous file's name and the time in its own.
+   */
+  fileTimes(): TimeSpan[] {
+    const spans: TimeSpan[] = [];
+    let [first, since] = [this.backup.revision + 1, this.backup.startMillis];
+    for (const { end, untilMillis, isBehind } of this.#chain.segments) {
+      // A file that was written while the backup follower was catching up has no time of its own, so
+      // it is dated together with the next file.
+      if (isBehind && end.revision < this.lastRevision) continue;
+      const times = {
+        notBefore: since - EXACT_MILLIS,
+        notAfter: isBehind ? Infinity : untilMillis,
+      };
+      if (end.revision >= first) spans.push({ first, last: end.revision, ...times });
+      [first, since] = [end.revision + 1, untilMillis];
+    }
+    return spans;
+  }
+
+  /** Returns when some of the stored changes were received. */
+  receipts(span: RevisionSpan): Promise<TimeSpan[]> {
+    return this.#using(undefined, async (rows) => {
+      const blocks = blocksIn(rows, span).filter(({ segments }) => segments.length > 0);
+      const spans: TimeSpan[][] = [];
+      for (const block of blocks) spans.push(await rows.timesOf(block));
+      return spans.flat();
+    });
+  }
+
+  /** Returns the times that Kubernetes' Leases show for the revisions inside the full backup. */
+  leaseTimes(): Promise<TimeEvidence> {
+    return this.#using(undefined, (rows) => rows.leaseTimes());
+  }
+
+  /**
+   * Returns the TTL of a lease, but only if {@link page} has returned a key with that lease. A
+   * lease is stored in the same file as the change that uses it, so the key tells which file to
+   * read.
+   */
+  async leaseSeconds(id: bigint): Promise<number | undefined> {
+    const revision = this.#leased.get(id);
+    return revision === undefined
+      ? undefined
+      : this.#using(undefined, (rows) => rows.leaseSeconds(id, revision));
+  }
+
+  /** From now on, keeps the rows of all keys, in all chains that were opened with this one. */
+  liftScope(): void {
+    this.#cache.scope = EVERY_KEY;
+  }
+
+  async #using<T>(
+    keys: RangeBounds | undefined,
+    work: (rows: ChainRows) => Promise<T>,
+  ): Promise<T> {
+    const held = await this.#cache.hold(this.#chain, keys);
+    try {
+      return await work(held.rows);
+    } catch (error) {
+      held.hasFailed = true;
+      throw await withMissingKeyHint(error, this.#chain, this.#cache.chains, this.#cache.access);
+    } finally {
+      held.users--;
+    }
+  }
+}
+
+/** Returns what the error of a failed read says about the rest of the store. */
+export function lossOf(error: unknown): {
+  /** Whether one file is damaged or refused, so that other backups may still be readable. */
+  readonly isOfOneFile: boolean;
+  /** If a file of changes has failed: the last revision before it. */
+  readonly lastReadable: number | undefined;
+} {
+  const cause = error instanceof ToolError ? error.cause : undefined;
+  const isOfSegment = cause instanceof SegmentDamage || cause instanceof SegmentRefusal;
+  const lastReadable = isOfSegment ? cause.segment.firstRevision - 1 : undefined;
+  return { isOfOneFile: isLostFile(error), lastReadable };
+}
+
+export function fullBackupOf(manifest: Manifest): FullBackup {
+  return {
+    name: manifest.name,
+    clusterId: manifest.clusterId,
+    memberId: manifest.memberId,
+    position: logPositionOf(manifest),
+    compacted: Math.max(0, manifest.compactRevision),
+    revision: manifest.revision,
+    startedAt: manifest.startedAt,
+    startMillis: Date.parse(manifest.startedAt),
+    endMillis: completeMillis(manifest),
+    isDoubtful: isDoubtful({ manifest }),
+    unknownTtlSeconds: UNKNOWN_TTL_SECONDS,
+  };
+}
+
+/** Returns the size of the files that have changes of some revisions. */
+function storedBytes(segments: readonly Segment[], { from, to }: RevisionSpan): number {
+  const within = segments.filter((each) => each.end.revision >= from && each.firstRevision <= to);
+  return within.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+/**
+ * Returns a test for the wanted keys. It asks the filter once for a key, which may have many
+ * changes.
+ */
+function keyTest(wanted: WantedKeys): (key: KeyText) => boolean {
+  const { keyFilter } = wanted;
+  const answers = new Map<KeyText, boolean>();
+  return (key) => {
+    if (!isWithin(key, wanted)) return false;
+    if (keyFilter === undefined) return true;
+    if (answers.size === MAX_FILTERED_KEYS) answers.clear();
+    const answer = answers.get(key) ?? keyFilter(keyBytes(key));
+    answers.set(key, answer);
+    return answer;
+  };
+}
+
+function blocksIn({ blocks }: ChainRows, { from, to }: RevisionSpan): Block[] {
+  return blocks.filter((block) => Math.max(from, block.from) <= Math.min(to, block.to));
+}
+
+/** Yields the loaded changes of a block that are of wanted keys and lie in a span of revisions. */
+async function* changesIn(
+  { file }: ChainRows,
+  changes: Changes,
+  timeOf: Clock,
+  isWanted: (key: KeyText) => boolean,
+  { from, to }: RevisionSpan,
+): AsyncGenerator<SourceChange[]> {
+  let [batch, bytes] = [[] as SourceChange[], 0];
+  for (const [start, end] of changes.runs) {
+    for (let row = start; row < end; row++) {
+      const revision = file.revisionOf(row);
+      if (revision < from || revision > to || !isWanted(file.keyOf(row))) continue;
+      const { isDelete, keyValue } = await file.read(row);
+      batch.push({ isDelete, keyValue, time: timeOf(revision) });
+      bytes += keyValue.value.length;
+      if (batch.length < BATCH.changes && bytes < BATCH.bytes) continue;
+      yield batch;
+      [batch, bytes] = [[], 0];
+    }
+  }
+  yield batch;
+}
+
+/** Returns the clock of stored changes. It must be called with ascending revisions. */
+function receiptClock({ receipts }: Changes): Clock {
+  let at = 0;
+  return (revision) => {
+    while ((receipts[at] ?? revision) < revision) at += 3;
+    return { notBefore: receipts[at + 1], notAfter: receipts[at + 2] };
+  };
+}
