@@ -12,10 +12,15 @@ const RETRY_MILLIS = 1000;
 /** Timeouts of a small request, and of one for which the peer hashes all its keys, in ms. */
 const QUESTION_MILLIS = 5000;
 const HASH_MILLIS = 60_000;
+/** In a request for a hash, revision 0 stands for the current one. */
+const CURRENT_REVISION = 0;
 
 type StateBesideKeys = Pick<ReplicatedState, 'auth' | 'lessor' | 'alarms'>;
 
-/** Identifies what a restore can undo without a change of the revision. */
+/**
+ * Returns a digest of the users' revision, the leases and the number of alarms. These change without
+ * a new revision of the keys, so two members with the same keys can still differ in them.
+ */
 export function digestBesideKeys({ auth, lessor, alarms }: StateBesideKeys): string {
   const leases = lessor.list().map(({ id }) => String(id));
   return digest(
@@ -37,63 +42,78 @@ export interface RebuildCheckOptions
 }
 
 /**
- * A restored member that meets its old cluster is either the first host of a restore, or was rebuilt
- * from a snapshot to join that cluster. The operator's intention does not matter if the cluster
- * serves exactly the restored data, because joining then undoes nothing. This class finds that out.
+ * Decides whether a member that was restored from a snapshot may join its old cluster, which is
+ * still running. The operator may want either of two things:
+ *
+ * - To take the whole cluster back to the snapshot, beginning with this host. The member must not
+ *   join, because the cluster would overwrite the restored data.
+ * - To rebuild only this member, for example after the loss of its disk. The member should join.
+ *
+ * The member cannot know which. But if the cluster has exactly the restored data, joining loses
+ * nothing in either case, and `onSameData` is called. Otherwise the member warns, and stays apart.
  */
 export class RebuildCheck {
   readonly #options: RebuildCheckOptions;
+  #state: 'idle' | 'started' | 'stopped' = 'idle';
   #timer: Timer | undefined;
-  #isStopped = false;
 
   constructor(options: RebuildCheckOptions) {
     this.#options = options;
   }
 
-  /** Asks the peers until their answers decide. Further calls have no effect. */
+  /** Asks the peers until a majority has answered. Further calls have no effect. */
   start(): void {
-    if (this.#timer === undefined) this.#schedule(0);
+    if (this.#state !== 'idle' || !this.#isNeeded()) return;
+    this.#state = 'started';
+    this.#schedule(0);
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#state = 'stopped';
     this.#timer?.cancel();
   }
 
-  get #isOver(): boolean {
-    return this.#isStopped || !this.#options.isNew();
+  /** Once a leader has written to the member's log, the member is part of a cluster already. */
+  #isNeeded(): boolean {
+    return this.#state !== 'stopped' && this.#options.isNew();
   }
 
   #schedule(millis: number): void {
     const { clock, onFatal } = this.#options;
-    if (this.#isOver) return;
-    this.#timer = clock.setTimer(millis, () => void this.#compare().catch(onFatal));
+    this.#timer = clock.setTimer(millis, () => void this.#askCluster().catch(onFatal));
   }
 
-  async #compare(): Promise<void> {
-    const { cluster, calls, store, logger, onSameData } = this.#options;
-    const others = cluster.members().filter(({ id }) => id !== cluster.localMemberId);
-    // After a quorum loss, the survivor has the restored data too, but there is no cluster to join.
-    const isMajority = (count: number): boolean => 2 * count > others.length + 1;
-    const serving = await this.#askEach(others, (peer) => this.#requireServing(peer));
-    const hashes = await this.#askEach(isMajority(serving.length) ? serving : [], ({ peerUrls }) =>
-      calls.hashKeyValues(peerUrls, 0, HASH_MILLIS),
-    );
-    if (this.#isOver || !isMajority(hashes.length)) {
-      this.#schedule(RETRY_MILLIS);
-      return;
-    }
-    const own = await store.hashKeyValues(0);
-    if (this.#isOver) return;
+  /**
+   * Fetches the hashes of the peers' keys. Only a majority counts: the lone survivor of a cluster
+   * may have the restored data too, but then there is no working cluster to join.
+   */
+  async #askCluster(): Promise<void> {
+    const { cluster, calls } = this.#options;
+    const peers = cluster.members().filter(({ id }) => id !== cluster.localMemberId);
+    const majority = Math.floor((peers.length + 1) / 2) + 1;
+    const hashOf = ({ peerUrls }: Member): Promise<PeerHash> =>
+      calls.hashKeyValues(peerUrls, CURRENT_REVISION, HASH_MILLIS);
+    const serving = await this.#askEach(peers, (peer) => this.#requireServing(peer));
+    const hashes = serving.length >= majority ? await this.#askEach(serving, hashOf) : [];
+    if (!this.#isNeeded()) return;
+    const [witness] = serving;
+    if (witness !== undefined && hashes.length >= majority) await this.#decide(hashes, witness);
+    else this.#schedule(RETRY_MILLIS);
+  }
+
+  async #decide(hashes: readonly PeerHash[], witness: Member): Promise<void> {
+    const { store, logger, onSameData } = this.#options;
+    const own = await store.hashKeyValues(CURRENT_REVISION);
+    if (!this.#isNeeded()) return;
     const besideKeys = digestBesideKeys(this.#options);
     const isSame = (peer: PeerHash): boolean =>
       peer.revision === store.currentRevision &&
       peer.hash === own.hash &&
-      // etcd reports only on its keys.
-      (peer.besideKeys ?? besideKeys) === besideKeys;
+      // A peer that runs etcd sends no such digest, so only its keys can be compared.
+      (peer.besideKeys === undefined || peer.besideKeys === besideKeys);
     const different = hashes.find((peer) => !isSame(peer));
     if (different === undefined) {
-      onSameData(serving[0]?.peerUrls ?? []);
+      onSameData(witness.peerUrls);
       return;
     }
     logger.warn('the running cluster has other data than the snapshot, so this member waits', {
@@ -102,15 +122,18 @@ export class RebuildCheck {
     });
   }
 
-  /** Returns the peer if it is from before the restore and has applied every committed entry. */
+  /** Returns the peer if it belongs to the old cluster and has applied every committed entry. */
   async #requireServing(peer: Member): Promise<Member> {
     const { cluster, calls } = this.#options;
     const { clusterId, members } = await calls.members(peer.peerUrls, QUESTION_MILLIS);
     const listed = members.find(({ id }) => id === cluster.localMemberId);
+    // A member publishes its client URLs when it first runs in a cluster. A peer that was restored
+    // too has a fresh member list, without them.
     if (clusterId !== cluster.id || !listed?.clientUrls.length) {
       throw new Error('it has not seen this member run');
     }
-    // Of etcd's requests between peers, this one makes a linearizable read.
+    // The answer does not matter. The peer makes a linearizable read for this request, so it
+    // answers only if it reaches a leader and has caught up.
     await calls.downgradeEnabled(peer.peerUrls, QUESTION_MILLIS);
     return peer;
   }
