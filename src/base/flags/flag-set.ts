@@ -10,7 +10,15 @@ export interface NamedFlag {
   readonly flag: Flag;
 }
 
-/** Returns the default values of flags. */
+/** One occurrence of a flag with a value, such as `--to=a` in `--to=a --to=b`. */
+interface Assignment extends NamedFlag {
+  /** Whether the value is empty, or is a list with an empty item. */
+  readonly isEmpty: boolean;
+  /** Whether the flag has occurred before, and had another value then. */
+  readonly changesEarlierValue: boolean;
+}
+
+/** Returns the default values. An empty one means "not set", which a `valueType` need not accept. */
 export function defaultValues<Declared extends Flags>(flags: Declared): FlagValues<Declared> {
   const entries = Object.entries(flags).map(([name, flag]) => [
     name,
@@ -22,8 +30,8 @@ export function defaultValues<Declared extends Flags>(flags: Declared): FlagValu
 }
 
 /**
- * Parses a flag's value and stores it in `values`. A list of the kind `strings` is appended to the
- * earlier values if the flag is already in `given`; otherwise it replaces the default.
+ * Parses a flag's value, stores it in `values`, and adds the flag's name to `given`. The first value
+ * replaces the default. Further lists are appended, unless they have a `valueType` without `repeats`.
  */
 export function assignFlag(
   values: Record<string, unknown>,
@@ -47,15 +55,10 @@ export function assignFlag(
 export class FlagSet<Declared extends Flags> {
   readonly declared: Declared;
   readonly values: Record<string, unknown>;
-  /** Names of the flags that were set. */
+  /** Names of the flags that were set, by {@link set} or by a caller that writes to `values`. */
   readonly given = new Set<string>();
-  /** Names of the flags that were given an empty value, or a list with an empty item. */
-  readonly givenEmpty = new Set<string>();
-  /** Names of the flags with `mayBeSwitch` that had no value. They are not in {@link given}. */
-  readonly switches = new Set<string>();
-  /** Names of the flags for one text that were given two. The last one counts, as in Go. */
-  readonly replaced = new Set<string>();
-  readonly #spellings = new Map<string, string>();
+  /** The successful calls of {@link set}, in order. */
+  readonly #assignments: Assignment[] = [];
 
   constructor(declared: Declared) {
     this.declared = declared;
@@ -80,22 +83,37 @@ export class FlagSet<Declared extends Flags> {
   }
 
   /**
-   * Sets a flag from text. Someone who gives two names of one flag different values takes them for
-   * two flags, so that is refused.
+   * Sets a flag from text. If it is repeated, the last value counts, as in Go. But two values under
+   * two names, as in `--limit 1 --last 2`, are refused: the user takes the alias for another flag.
    * @throws Error with the reason
    */
-  set({ name, spelling, flag }: NamedFlag, text: string): void {
-    const earlier = this.values[name];
-    const other = this.#spellings.get(name) ?? spelling;
+  set(named: NamedFlag, text: string): void {
+    const { name, spelling, flag } = named;
+    const earlier = this.#assignments.findLast((assignment) => assignment.name === name);
+    const earlierValue = this.values[name];
     assignFlag(this.values, this.given, name, flag, text);
-    if (other !== spelling && flag.kind !== 'strings' && this.values[name] !== earlier) {
-      throw new Error(`--${other} is the same flag, and is set to ${earlier}`);
-    }
-    const isReplaced = (flag.kind === 'string' || flag.ifRepeated) && this.values[name] !== earlier;
-    if (isReplaced && this.#spellings.has(name)) this.replaced.add(name);
-    this.#spellings.set(name, spelling);
     const value = this.values[name];
+    const changesEarlierValue = earlier !== undefined && value !== earlierValue;
+    if (changesEarlierValue && earlier.spelling !== spelling && flag.kind !== 'strings') {
+      throw new Error(`--${earlier.spelling} is the same flag, and is set to ${earlierValue}`);
+    }
     const hasEmptyItem = Array.isArray(value) && value.some((item) => item.trim() === '');
-    if (text === '' || hasEmptyItem) this.givenEmpty.add(name);
+    this.#assignments.push({ ...named, isEmpty: text === '' || hasEmptyItem, changesEarlierValue });
+  }
+
+  /** Names of the flags that were given an empty value, or a list with an empty item. */
+  get givenEmpty(): ReadonlySet<string> {
+    return new Set(this.#assignments.filter(({ isEmpty }) => isEmpty).map(({ name }) => name));
+  }
+
+  /**
+   * Names of the flags that were given two different values, so that the caller can warn or refuse.
+   * Only flags that take one string or declare `ifRepeated` are listed.
+   */
+  get replaced(): ReadonlySet<string> {
+    const replacing = this.#assignments
+      .filter(({ changesEarlierValue }) => changesEarlierValue)
+      .filter(({ flag }) => flag.kind === 'string' || flag.ifRepeated !== undefined);
+    return new Set(replacing.map(({ name }) => name));
   }
 }

@@ -46,9 +46,10 @@ export interface ParsedArguments<Declared extends Flags = NoFlags> {
 
 /** Returns what a parser has found. */
 export function parsedArguments<Declared extends Flags>(
-  { values, given, givenEmpty, switches, replaced }: FlagSet<Declared>,
+  { values, given, givenEmpty, replaced }: FlagSet<Declared>,
   positionals: readonly string[],
   beforeDash: number | undefined,
+  switches: ReadonlySet<string> = new Set(),
 ): ParsedArguments<Declared> {
   const flags = values as FlagValues<Declared>;
   return { flags, given, givenEmpty, switches, replaced, positionals, beforeDash };
@@ -70,11 +71,12 @@ export function parseArguments<Declared extends Flags>(
   const set = new FlagSet(flags);
   const parser = new Parser(set, hasFlagsFirst);
   parser.parse(argv);
-  return parsedArguments(set, parser.positionals, parser.beforeDash);
+  return parsedArguments(set, parser.positionals, parser.beforeDash, parser.switches);
 }
 
 class Parser {
   readonly positionals: string[] = [];
+  readonly switches = new Set<string>();
   beforeDash: number | undefined;
   readonly #flags: FlagSet<Flags>;
   readonly #hasFlagsFirst: boolean;
@@ -115,7 +117,7 @@ class Parser {
     if (named === undefined) throw new ParseError(`unknown flag: --${name}`);
     if (equals >= 0) this.#assign(named, body.slice(equals + 1));
     else if (standsAlone(named.flag)) this.#assign(named, 'true');
-    else if (named.flag.mayBeSwitch && !this.#hasValue()) this.#flags.switches.add(named.name);
+    else if (named.flag.mayBeSwitch && !this.#hasValue()) this.switches.add(named.name);
     else this.#assign(named, this.#next(`--${name}`));
   }
 
