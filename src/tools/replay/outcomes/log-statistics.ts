@@ -1,14 +1,8 @@
-import { counted } from '../../../base/counted.js';
 import type { FileTimes, Fs } from '../../../base/platform/files/fs.js';
-import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
-import type { LogEntry } from '../../../storage/offline/log-reader.js';
-import type { OutcomeKind } from '../../../storage/offline/outcome-kinds.js';
 import { prefixOf } from '../../files/keys/disk-usage.js';
 import { LargestKeys } from '../../files/keys/largest-keys.js';
-import { decodeEntryContent } from '../../wal/decode-entry.js';
-import { entryKindOf } from '../../wal/entry-search.js';
-import { v2WriteOf } from '../../wal/v2-requests.js';
-import { deletedKey, type WrittenKeys, withBranch, writtenKeys } from '../../wal/written-keys.js';
+import type { WrittenKeys } from '../../wal/written-keys.js';
+import { type EntryCounts, scanWrites, type WriteScope } from './log-writes.js';
 import type { MemberLog } from './member-log.js';
 
 /*
@@ -29,28 +23,19 @@ export interface Writes {
   bytes: number;
 }
 
-export interface LogStatistics {
-  readonly entries: number;
-  /** Number of entries, by the kind with which `wal grep` finds them. */
-  readonly kinds: Readonly<Record<string, number>>;
-  /** Lines for the user about writes that may not be counted. */
-  readonly notes: readonly string[];
-  /** Number of requests to write keys, by their outcome. */
-  readonly outcomes: Readonly<Partial<Record<OutcomeKind, number>>>;
+export interface LogStatistics extends EntryCounts {
   readonly total: Readonly<Writes>;
-  /** By key: the most bytes that one key's figures may lack, because there were too many keys. */
+  /** If there were too many single keys to track: the most bytes that one key's sum may lack. */
   readonly uncountedBytes: number;
   /** The prefixes or keys, sorted by bytes written, largest first. */
   readonly prefixes: readonly (readonly [prefix: string, writes: Readonly<Writes>])[];
-  /**
-   * Writes per second, in `period` if that is given. Otherwise the rate since the first file was
-   * completed is computed from the files' timestamps. Undefined if neither tells it.
-   */
+  /** Writes per second. Undefined if neither the entries nor the files have usable times. */
   readonly perSecond: number | undefined;
-  /** Whether the rate rests on the files' timestamps. Not every copy of them can be recognized. */
+  /** Whether the rate comes from the files' timestamps, which copying may have changed. */
   readonly isRateOfFiles: boolean;
 }
 
+/** The time in which the entries after the index `from`, up to the index `to`, were written. */
 interface Period {
   readonly from: number;
   readonly to: number;
@@ -61,14 +46,15 @@ interface Period {
 export interface StatisticsOptions {
   /** With `key`, each key is counted by itself. Default: `prefix`. */
   readonly by?: 'prefix' | 'key';
+  /** Number of parts of a key, between separators, that make up its prefix. */
   readonly depth: number;
   readonly separator: string;
-  /** The first and the last entry whose times are known. */
+  /** The first and the last entry whose times are known. Default: by the files' timestamps. */
   readonly period?: Period | undefined;
   /** Whether the files were just unpacked, so that their timestamps mean nothing. */
   readonly isUnpacked?: boolean;
-  /** Whether to count only the writes that a replay sends: none of the v2 API or of a lease's end. */
-  readonly isForReplay?: boolean;
+  /** Default: `all`. */
+  readonly scope?: WriteScope;
 }
 
 /**
@@ -79,87 +65,67 @@ export interface StatisticsOptions {
 export async function logStatistics(
   fs: Fs,
   log: MemberLog,
-  { by, depth, separator, period: dated, isUnpacked, isForReplay = false }: StatisticsOptions,
+  options: StatisticsOptions,
 ): Promise<LogStatistics> {
-  const isLongEnough =
-    dated !== undefined && dated.endMillis - dated.startMillis >= MIN_PERIOD_MILLIS;
-  const ofFiles = isUnpacked ? undefined : await periodOfFiles(fs, log);
-  const period = isLongEnough ? dated : ofFiles;
-  const groups = new Map<string, Writes>();
-  const keys = new LargestKeys(noWrites, ({ bytes }) => bytes);
-  const groupOf = (key: string): Writes => {
-    if (by === 'key') return keys.of(key);
-    const wanted = prefixOf(key, separator, depth);
-    const prefix = groups.has(wanted) || groups.size < MAX_PREFIXES ? wanted : '';
-    const group = groups.get(prefix) ?? noWrites();
-    groups.set(prefix, group);
-    return group;
-  };
+  const ofFiles = options.isUnpacked ? undefined : await periodOfFiles(fs, log);
+  const period = [options.period, ofFiles].find(isLongEnough);
+  const groups =
+    options.by === 'key' ? new LargestKeys(noWrites, ({ bytes }) => bytes) : new Prefixes(options);
   const total = noWrites();
-  let writesInPeriod = 0;
-  const counts = await visitWrites(log, isForReplay, (entry, { isDelete, key, value }) => {
-    for (const writes of [groupOf(key.toString('latin1')), total]) {
-      writes[isDelete ? 'deletes' : 'puts'] += 1;
-      writes.bytes += key.length + value.length;
-    }
-    if (period && entry.index > period.from && entry.index <= period.to) writesInPeriod += 1;
+  const inPeriod = noWrites();
+  const counts = await scanWrites(log, options.scope ?? 'all', (write, index) => {
+    addWrite(total, write);
+    addWrite(groups.of(write.key.toString('latin1')), write);
+    if (period && index > period.from && index <= period.to) addWrite(inPeriod, write);
   });
   return {
     ...counts,
     total,
-    uncountedBytes: keys.uncountedBytes,
-    prefixes:
-      by === 'key' ? keys.largestFirst() : [...groups].sort(([, a], [, b]) => b.bytes - a.bytes),
-    isRateOfFiles: period !== undefined && !isLongEnough,
-    perSecond: period && (1000 * writesInPeriod) / (period.endMillis - period.startMillis),
+    uncountedBytes: groups instanceof LargestKeys ? groups.uncountedBytes : 0,
+    prefixes: groups.largestFirst(),
+    isRateOfFiles: period !== undefined && period === ofFiles,
+    perSecond: period && writesPerSecond(inPeriod, period),
   };
 }
 
-/** Counts the entries, and passes on each write that was made or may have been. */
-async function visitWrites(
-  log: MemberLog,
-  isForReplay: boolean,
-  take: (entry: LogEntry, write: WrittenKeys) => void,
-): Promise<Pick<LogStatistics, 'entries' | 'kinds' | 'outcomes' | 'notes'>> {
-  const known = await log.outcomes();
-  const leases = isForReplay ? undefined : await log.leaseEnds();
-  const outcomes: Partial<Record<OutcomeKind, number>> = {};
-  const kinds: Record<string, number> = {};
-  let entries = 0;
-  let unknownLeases = 0;
-  const takeRequest = (entry: LogEntry): void => {
-    const content = decodeEntryContent(entry);
-    const name = entryKindOf(content);
-    entries += 1;
-    kinds[name] = (kinds[name] ?? 0) + 1;
-    const v2Write = isForReplay ? undefined : v2WriteOf(content);
-    const request = content.kind === 'request' ? content.request : undefined;
-    if (v2Write === undefined && (request === undefined || writtenKeys(request).next().done))
-      return;
-    const { kind, changesKeys, succeeded } = known.of(entry);
-    outcomes[kind] = (outcomes[kind] ?? 0) + 1;
-    if (v2Write !== undefined) take(entry, v2Write);
-    if (request === undefined || changesKeys === false) return;
-    for (const write of writtenKeys(withBranch(request, succeeded))) take(entry, write);
-  };
-  const visit = (entry: LogEntry): Promise<void> | void => {
-    takeRequest(entry);
-    const logged = loggedRequestOf(entry);
-    if (logged.kind !== 'leaseRevoke') return leases?.take(entry, logged);
-    return leases?.of(entry, logged.request.ID).then(({ keys, isComplete }) => {
-      if (!isComplete) unknownLeases += 1;
-      for (const { key } of keys) take(entry, deletedKey(key));
-      leases.take(entry, logged);
-    });
-  };
-  await log.reader.entries(visit).finally(() => leases?.close());
-  const uncounted = `${counted(unknownLeases, 'ended lease')} may have deleted keys that these files no longer name`;
-  const notes = [...(leases?.notes ?? []), ...(unknownLeases > 0 ? [uncounted] : [])];
-  return { entries, kinds, outcomes, notes };
+/** The sums for each prefix, with the same methods as {@link LargestKeys} has for single keys. */
+class Prefixes {
+  readonly #options: StatisticsOptions;
+  readonly #sums = new Map<string, Writes>();
+
+  constructor(options: StatisticsOptions) {
+    this.#options = options;
+  }
+
+  /** Returns the sums of a key's prefix, to which the caller adds. */
+  of(key: string): Writes {
+    const wanted = prefixOf(key, this.#options.separator, this.#options.depth);
+    const prefix = this.#sums.has(wanted) || this.#sums.size < MAX_PREFIXES ? wanted : '';
+    const sums = this.#sums.get(prefix) ?? noWrites();
+    this.#sums.set(prefix, sums);
+    return sums;
+  }
+
+  largestFirst(): [prefix: string, writes: Writes][] {
+    return [...this.#sums].sort(([, a], [, b]) => b.bytes - a.bytes);
+  }
 }
 
 function noWrites(): Writes {
   return { puts: 0, deletes: 0, bytes: 0 };
+}
+
+function addWrite(sums: Writes, { isDelete, key, value }: WrittenKeys): void {
+  sums[isDelete ? 'deletes' : 'puts'] += 1;
+  sums.bytes += key.length + value.length;
+}
+
+function writesPerSecond({ puts, deletes }: Writes, { startMillis, endMillis }: Period): number {
+  return (1000 * (puts + deletes)) / (endMillis - startMillis);
+}
+
+function isLongEnough(period: Period | undefined): boolean {
+  return period !== undefined && period.endMillis - period.startMillis >= MIN_PERIOD_MILLIS;
 }
 
 /** Returns the period from the end of the first file to the end of the last, by their timestamps. */
@@ -171,15 +137,15 @@ async function periodOfFiles(fs: Fs, { reader }: MemberLog): Promise<Period | un
     [first, second, segments.at(-1) ?? second].map(({ path }) => fs.fileTimes?.(path)),
   );
   if (!ofFirst || !ofSecond || !ofLast || areTimesOfCopying(ofFirst, ofSecond)) return undefined;
-  const [startMillis, endMillis] = [ofFirst.modifiedMillis, ofLast.modifiedMillis];
-  if (endMillis - startMillis < MIN_PERIOD_MILLIS) return undefined;
   const from = runs.findLast(({ file }) => file.path === first.path)?.lastIndex ?? 0;
-  return { from, to, startMillis, endMillis };
+  return { from, to, startMillis: ofFirst.modifiedMillis, endMillis: ofLast.modifiedMillis };
 }
 
 /**
- * A member creates a WAL file while it still writes the one before, whereas files are copied one
- * after the other. A copy that keeps its timestamps was modified before it was created.
+ * Whether the timestamps of two consecutive WAL files tell when they were copied, and not when the
+ * member wrote them. A member creates a file while it still writes the one before, whereas files are
+ * copied one after the other. A copy that keeps the original times, as with `cp -p`, is usable: it
+ * appears to have been modified before it was created.
  */
 function areTimesOfCopying(first: FileTimes, second: FileTimes): boolean {
   const wasWrittenHere = first.createdMillis < first.modifiedMillis;

@@ -33,7 +33,7 @@ export async function choosePace(
     depth: 0,
     separator: '/',
     isUnpacked,
-    isForReplay: true,
+    scope: 'v3-requests',
   });
   const perSecond = Math.max(1, Math.round((average ?? DEFAULT_RATE) * speed));
   return { pace: { kind: 'rate', perSecond }, isAverage: average !== undefined };
