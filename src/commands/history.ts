@@ -8,11 +8,10 @@ import {
   HISTORY_FLAGS,
   type HistoryInput,
   historyArguments,
-  historyLayout,
-  questionOptions,
 } from '../cli/history/history-arguments.js';
+import { historyLayout } from '../cli/history/history-layout.js';
 import { HistoryPrinter, revertFlags } from '../cli/history/history-printer.js';
-import { OBJECT_FLAGS, requireDecided } from '../cli/kubernetes/selection-flags.js';
+import { OBJECT_FLAGS, requireDecided, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { RECORD_FORMATS, recordFormatOf } from '../cli/output/key-records.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { stateRequest } from '../cli/sources/state-request.js';
@@ -63,7 +62,7 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     const { flags } = input;
     const { terminal } = this;
     const asked = historyArguments(input);
-    const { names, selection } = asked;
+    const { names, range, selection, period } = asked;
     const format = this.requireFormat();
     const reading = { readsChanges: true, state: asked.end };
     const atEnd = { terminal, format, flags: { ...flags, rev: asked.end.revision ?? 0 } };
@@ -71,15 +70,27 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     const decoding = await decodeOptions(flags);
     const isForPerson = format === 'simple' && terminal.outIsTerminal === true;
     const layout = historyLayout(input, asked, wanted, isForPerson);
-    const onNotice = noticesOn(terminal);
-    // For its timeline alone, the backups of a context are opened only if commands are printed.
+    // A suggested `revert` names the timeline of its revisions. To learn it, the backups of a
+    // context must be opened, which is worth it only if such a command is printed.
     const hasAdvice =
-      layout === 'timed changes' && format === 'simple' && asked.range.rangeEnd.length > 0;
-    const namesTimeline = names.length > 0 || layout === 'actions' || hasAdvice;
-    const showsTimes = layout !== 'changes' || isForPerson;
+      layout === 'timed changes' && format === 'simple' && range.rangeEnd.length > 0;
+    const times = {
+      decoding,
+      registryPrefix: selection?.registryPrefix,
+      onNotice: noticesOn(terminal),
+      since: period.since,
+      until: period.until ?? wanted.moment,
+    };
     const options = {
-      ...questionOptions(asked, { wanted, showsTimes, decoding, onNotice }),
-      namesTimeline,
+      range,
+      selection,
+      decoding,
+      scope: selection && selectionScope(selection),
+      from: asked.first,
+      to: wanted.state.revision,
+      // Times are costly, and are read only if they are shown. A terminal always shows them.
+      period: layout !== 'changes' || isForPerson ? times : undefined,
+      namesTimeline: names.length > 0 || layout === 'actions' || hasAdvice,
     };
     const shown = { ...asked, input, terminal, decoding, format: recordFormatOf(format) };
     const history = new HistoryPrinter({

@@ -6,11 +6,8 @@ import {
 } from '../../base/flags/declaration.js';
 import { parseFlagValue } from '../../base/flags/flag-values.js';
 import { readGoInteger } from '../../base/go-numbers.js';
-import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
-import type { historyQuestion } from '../../tools/read/history-question.js';
 import type { SourceRange } from '../../tools/sources/source.js';
-import type { WantedState } from '../../tools/sources/time/time-report.js';
 import { DECODE_FLAGS, MANAGED_FIELDS_FLAG } from '../decoding/decode-flags.js';
 import { keyRange } from '../etcdctl/kv/key-range.js';
 import { badArguments } from '../exit.js';
@@ -23,7 +20,7 @@ import {
   timeFlag,
 } from '../frame/args/time-flags.js';
 import { withNamedObject } from '../kubernetes/named-object.js';
-import { OBJECT_FLAGS, selectionOf, selectionScope } from '../kubernetes/selection-flags.js';
+import { OBJECT_FLAGS, selectionOf } from '../kubernetes/selection-flags.js';
 import { type ChosenState, chosenState, FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
 import { sourceNames } from '../sources/state-request.js';
 import { LOG_FLAGS } from '../wal/log-flags.js';
@@ -31,7 +28,7 @@ import { revisionRange } from '../wal/revision-range.js';
 
 /*
  * Declares the flags of `history`, and works out from its command line which sources, keys and
- * revisions to read, and in which layout to show the changes.
+ * revisions to read.
  */
 
 const isRange = (text: string): boolean => text.includes('..');
@@ -85,48 +82,46 @@ export interface HistoryArguments {
   /** The sources to read. The list is empty for the cluster of `--endpoints`. */
   readonly names: readonly string[];
   readonly range: SourceRange;
+  /** The Kubernetes objects to show, if the user has named any. */
   readonly selection: Selection | undefined;
-  /** The first revision, or 0. */
-  readonly first: number;
+  /** The first revision to show, if the user has named one. */
+  readonly first: number | undefined;
   /** The revision or time up to which changes are shown. */
   readonly end: ChosenState;
-  /** Set if times are shown. Both of its ends may be open. */
-  readonly period: Period | undefined;
+  /** The times of `--since` and `--until`. */
+  readonly period: Period;
+  /** Whether `--since`, `--until`, `--fields` or `--actions` is used. Each of them shows times. */
+  readonly asksForTimes: boolean;
 }
 
 /** @throws CommandFailure */
 export function historyArguments(input: HistoryInput): HistoryArguments {
-  const { given } = input;
   const flags = { ...input.flags, ...revisionFlags(input) };
   const { selection, positionals } = withNamedObject(selectionOf(flags), input.positionals);
-  const other = ['summary', 'fields', 'all'] as const;
-  if (flags.actions && other.some((name) => flags[name]))
-    throw badArguments('--actions cannot be used with --summary, --fields or --all');
-  requireAtMostOne(
-    given,
-    ['since', 'start-rev'],
-    ['until', 'time'],
-    ['until', 'rev'],
-    ['until', 'end-rev'],
-  );
+  refuseConflictingFlags(input);
   const period = periodOf(flags);
-  const showsTimes = (period.since ?? period.until) !== undefined || flags.fields || flags.actions;
-  // With times or a range of revisions, a command line without any argument means all keys.
-  const isAllKeys = (showsTimes || isRange(input.flags.rev)) && positionals.length === 0;
-  const hasKey = flags.prefix || (selection === undefined && !isAllKeys);
-  const { key, argument } = keyAndSource(positionals, hasKey);
-  const range = keyRange(key, undefined, { prefix: flags.prefix || !hasKey, 'from-key': false });
-  return {
-    ...sourceAndStart(flags, argument),
-    range,
-    selection,
-    end: chosenState(flags, Number(flags['end-rev'])),
-    period: showsTimes ? period : undefined,
-  };
+  const hasPeriod = period.since !== undefined || period.until !== undefined;
+  const asksForTimes = hasPeriod || flags.fields || flags.actions;
+  // `history --since 1h` and `history --rev 5..9` ask what has happened to any key.
+  const isOverview = positionals.length === 0 && (asksForTimes || isRange(input.flags.rev));
+  const takesKey = flags.prefix || (selection === undefined && !isOverview);
+  const { range, source } = takesKey
+    ? keyAndSource(positionals, flags.prefix)
+    : sourceWithoutKey(positionals);
+  const { names, first } = sourcesAndStart(flags, source);
+  const end = chosenState(flags, Number(flags['end-rev']));
+  return { names, range, selection, first, end, period, asksForTimes };
+}
+
+function refuseConflictingFlags({ flags, given }: HistoryInput): void {
+  if (flags.actions && (flags.summary || flags.fields || flags.all))
+    throw badArguments('--actions cannot be used with --summary, --fields or --all');
+  requireAtMostOne(given, ['since', 'start-rev']);
+  requireAtMostOne(given, ['until', 'time'], ['until', 'rev'], ['until', 'end-rev']);
 }
 
 /**
- * Turns `--rev A..B` into `--start-rev A --rev B`.
+ * Turns `--rev A..B` into `--start-rev A --rev B`. An open end becomes 0, the default of both flags.
  * @throws CommandFailure
  */
 function revisionFlags({ flags, given }: HistoryInput): { rev: number; 'start-rev': bigint } {
@@ -137,101 +132,48 @@ function revisionFlags({ flags, given }: HistoryInput): { rev: number; 'start-re
   return { rev: Number.isFinite(to) ? to : 0, 'start-rev': BigInt(from) };
 }
 
+interface Positionals {
+  readonly range: SourceRange;
+  /** A snapshot, data directory or endpoint. */
+  readonly source: string | undefined;
+}
+
+/** Reads the arguments `KEY [SOURCE]`. */
+function keyAndSource([key, source, surplus]: readonly string[], prefix: boolean): Positionals {
+  if (key === undefined || surplus !== undefined) {
+    throw badArguments('history needs a key and an optional snapshot, data directory or endpoint', {
+      hint: key === undefined ? '--since 10m or --fields shows the changes of all keys' : undefined,
+    });
+  }
+  return { range: keyRange(key, undefined, { prefix, 'from-key': false }), source };
+}
+
+/** Reads the arguments `[SOURCE]`. The range is that of the empty prefix, which has all keys. */
+function sourceWithoutKey([source, surplus]: readonly string[]): Positionals {
+  if (surplus !== undefined) {
+    throw badArguments(
+      'with --namespace, --kind or --name, history takes no key, only an optional source',
+    );
+  }
+  return { range: keyRange('', undefined, { prefix: true, 'from-key': false }), source };
+}
+
 /**
- * Splits the arguments into the key, which is empty if there is none, and the name of a source.
+ * Returns the sources to read and the first revision. `--from` can give both: `--from backup.db`
+ * names a source, whereas `--from 1200` is the earlier spelling of `--start-rev 1200`.
  * @throws CommandFailure
  */
-function keyAndSource(
-  positionals: readonly string[],
-  hasKey: boolean,
-): { readonly key: string; readonly argument: string | undefined } {
-  const [key, argument, surplus] = hasKey ? positionals : ['', ...positionals];
-  if (key !== undefined && surplus === undefined) return { key, argument };
-  const message = hasKey
-    ? 'history needs a key and an optional snapshot, data directory or endpoint'
-    : 'with --namespace, --kind or --name, history takes no key, only an optional source';
-  throw badArguments(message, {
-    hint: key === undefined ? '--since 10m or --fields shows the changes of all keys' : undefined,
-  });
-}
-
-/** How changes are listed: grouped into actions, one by one with their times, or without times. */
-type HistoryLayout = 'actions' | 'timed changes' | 'changes';
-
-/** @param isForPerson whether the output is text on a terminal */
-export function historyLayout(
-  input: HistoryInput,
-  asked: HistoryArguments,
-  wanted: WantedState,
-  isForPerson: boolean,
-): HistoryLayout {
-  if (showsActions(input, asked, isForPerson)) return 'actions';
-  return (asked.period ?? wanted.moment) === undefined ? 'changes' : 'timed changes';
-}
-
-interface QuestionSettings {
-  /** The state at which the history ends. */
-  readonly wanted: WantedState;
-  readonly showsTimes: boolean;
-  readonly decoding: DecodeOptions;
-  readonly onNotice: (line: string) => void;
-}
-
-/** Returns what is asked of the sources. Times are costly, and are read only if they are shown. */
-export function questionOptions(
-  { range, selection, first, period }: HistoryArguments,
-  { wanted, showsTimes, decoding, onNotice }: QuestionSettings,
-): Parameters<typeof historyQuestion>[0] & { readonly decoding: DecodeOptions } {
-  const times = {
-    decoding,
-    registryPrefix: selection?.registryPrefix,
-    onNotice,
-    since: period?.since,
-    until: period?.until ?? wanted.moment,
-  };
-  return {
-    range,
-    selection,
-    decoding,
-    scope: selection && selectionScope(selection),
-    from: first,
-    to: wanted.state.revision,
-    period: showsTimes ? times : undefined,
-  };
-}
-
-/**
- * Whether the changes are grouped into actions. That is the default for many keys on a terminal.
- * For one key or object, the default is to show how each change has altered its value.
- */
-function showsActions(
-  { flags, given }: HistoryInput,
-  { range, selection, period }: HistoryArguments,
-  isForPerson: boolean,
-): boolean {
-  if (given.has('actions')) return flags.actions;
-  const hasLayout =
-    flags.summary || flags.all || given.has('fields') || given.has('show-managed-fields');
-  const isOneObject = selection?.names.length === 1 && period === undefined;
-  return isForPerson && !hasLayout && range.rangeEnd.length > 0 && !isOneObject;
-}
-
-/**
- * Returns the sources to read and the first revision. `--from NUMBER` is the earlier spelling of
- * `--start-rev`.
- * @throws CommandFailure
- */
-function sourceAndStart(
+function sourcesAndStart(
   { from, 'start-rev': start }: Pick<FlagValues<typeof HISTORY_FLAGS>, 'from' | 'start-rev'>,
-  argument: string | undefined,
-): { readonly names: readonly string[]; readonly first: number } {
-  const revisionOf = (text: string) => readGoInteger(text, false, 0);
+  sourceArgument: string | undefined,
+): Pick<HistoryArguments, 'names' | 'first'> {
+  const revisionOf = (text: string): bigint | undefined => readGoInteger(text, false, 0);
+  const sources = from.filter((text) => revisionOf(text) === undefined);
+  const names = sourceNames(sources, sourceArgument);
   const revision = from.map(revisionOf).findLast((each) => each !== undefined) ?? start;
-  const names = sourceNames(
-    from.filter((text) => revisionOf(text) === undefined),
-    argument,
-  );
-  if (start === 0n || start === revision) return { names, first: Number(revision) };
-  const hint = `for a source whose name is a number, write ./${revision}`;
-  throw badArguments(`two start revisions are given: ${revision} and ${start}`, { hint });
+  if (start !== 0n && start !== revision) {
+    const hint = `for a source whose name is a number, write ./${revision}`;
+    throw badArguments(`two start revisions are given: ${revision} and ${start}`, { hint });
+  }
+  return { names, first: revision === 0n ? undefined : Number(revision) };
 }

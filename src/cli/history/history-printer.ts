@@ -31,7 +31,7 @@ interface HistoryPrinterOptions extends HistoryArguments {
   /** The format of records, such as JSON lines; undefined if the output is text for people. */
   readonly format: RecordFormat | undefined;
   readonly decoding: DecodeOptions;
-  /** Whether the user has asked for times. */
+  /** Whether the layout has the time of each change. */
   readonly hasTimes: boolean;
   /** Whether the output is text on a terminal, which shows all that is known of each change. */
   readonly isForPerson: boolean;
@@ -115,7 +115,7 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
   /** Whether the history was read up to the last revision of the source. */
   get #isToEnd(): boolean {
     const { end, period } = this.#options;
-    return isLatest(end) && period?.until === undefined;
+    return isLatest(end) && period.until === undefined;
   }
 
   #timedView(): TimedView {
@@ -154,15 +154,15 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
     // This does not hold for a deletion, which leaves no value, nor if a period limits the list.
     const isProved =
       this.#isOneKey &&
-      this.#options.period === undefined &&
+      !this.#options.asksForTimes &&
       !summary.gaps.some(({ hasDeletion }) => hasDeletion);
     return isPartial && !isProved ? 'no change is known' : 'no changes';
   }
 
   *#hints({ count, hasUnreadLog }: HistorySummary): Generator<string> {
-    const { first, period } = this.#options;
-    if (count === 0 && this.#isOneKey && first === 0 && this.#isToEnd) {
-      const source = period ? ', and --from names a source without a key' : '';
+    const { first, asksForTimes } = this.#options;
+    if (count === 0 && this.#isOneKey && first === undefined && this.#isToEnd) {
+      const source = asksForTimes ? ', and --from names a source without a key' : '';
       yield `--prefix shows all keys that begin with this one${source}`;
     }
     if (hasUnreadLog) yield '--start-rev 1 and --since also read what only the WAL has';
