@@ -12,7 +12,7 @@ import { typeOfKind } from './schema.js';
 import { withoutContents } from './secrets.js';
 import { typedMessage } from './typed-message.js';
 import { untypedMessage } from './untyped-message.js';
-import { Damage, readFields, type WireFields } from './wire-fields.js';
+import { Damage, lastBytes, readFields } from './wire-fields.js';
 
 /** The first bytes of a value that is stored as protobuf. */
 const PROTOBUF_MAGIC = Buffer.from('k8s\0');
@@ -105,11 +105,11 @@ function decode(
 function decodeEnvelope(value: Buffer, { onUnknownField }: DecodeOptions): DecodedValue {
   const damage = new Damage(value);
   const envelope = readFields(value.subarray(PROTOBUF_MAGIC.length), damage);
-  const meta = readFields(bytesOf(envelope, 1), damage);
-  const apiVersion = bytesOf(meta, 1).toString();
-  const kind = bytesOf(meta, 2).toString();
-  const raw = bytesOf(envelope, 2);
-  if (bytesOf(envelope, 4).toString() === 'application/json') {
+  const meta = readFields(lastBytes(envelope.get(1)), damage);
+  const apiVersion = lastBytes(meta.get(1)).toString();
+  const kind = lastBytes(meta.get(2)).toString();
+  const raw = lastBytes(envelope.get(2));
+  if (lastBytes(envelope.get(4)).toString() === 'application/json') {
     const json = decodeJson(raw);
     if (json !== undefined) return json;
   }
@@ -124,11 +124,6 @@ function decodeEnvelope(value: Buffer, { onUnknownField }: DecodeOptions): Decod
     ...Object.entries(content),
   ]);
   return { storage: 'protobuf', apiVersion, kind, object, damage: damage.text };
-}
-
-function bytesOf(fields: WireFields, number: number): Buffer {
-  const value = fields.get(number)?.at(-1);
-  return Buffer.isBuffer(value) ? value : Buffer.alloc(0);
 }
 
 /**

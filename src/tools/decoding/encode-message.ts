@@ -14,7 +14,7 @@ import { BinaryWriter } from '../../protocol/proto/wire/writer.js';
 import { decodeValue } from './decode-value.js';
 import { fieldsOf, typeOfKind } from './schema.js';
 import { typedMessage } from './typed-message.js';
-import { Damage, readFields, type WireValue } from './wire-fields.js';
+import { Damage, lastBytes, readFields, type WireValue } from './wire-fields.js';
 
 /*
  * Encodes the JSON form of a Kubernetes object as protobuf, for `edit` and for the restores that
@@ -75,7 +75,7 @@ export function encodeObject(object: PlainObject, stored: Buffer, other?: Buffer
   // An object may also be stored as JSON inside the protobuf envelope.
   if (storage === 'json') return wrapped(json);
   const membersOf = (value: Buffer) =>
-    readFields(lastBytes(envelopeOf(value).get(RAW) ?? []), new Damage(value));
+    readFields(lastBytes(envelopeOf(value).get(RAW)), new Damage(value));
   const [type = '', members] = [typeOfKind(apiVersion, kind), new Map(membersOf(stored))];
   const second = other && decodeValue(EMPTY_BYTES, other, { showSecrets: true });
   if (other && second?.storage === 'protobuf' && second.apiVersion === apiVersion) {
@@ -190,7 +190,7 @@ function encodeMap(shape: string, map: PlainValue, stored: Stored, path: string)
     stored.wire.map((entry) => {
       const bytes = lastBytes([entry]);
       const fields = readFields(bytes, new Damage(bytes));
-      return [lastBytes(fields.get(1) ?? []).toString(), fields.get(2) ?? []] as const;
+      return [lastBytes(fields.get(1)).toString(), fields.get(2) ?? []] as const;
     }),
   );
   return Object.keys(map)
@@ -276,11 +276,6 @@ function encodeSpecial(type: string, value: PlainValue, path: string): WireField
       throw invalid(path, 'a mapping');
   }
   return undefined;
-}
-
-function lastBytes(values: readonly WireValue[]): Buffer {
-  const last = values.at(-1);
-  return Buffer.isBuffer(last) ? last : EMPTY_BYTES;
 }
 
 function pathOf(parent: string, name: string): string {

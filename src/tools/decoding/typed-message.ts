@@ -3,7 +3,13 @@ import { readJson } from '../../base/json-value.js';
 import { type PlainObject, type PlainValue, plainObject } from '../../base/plain-value.js';
 import { type Field, fieldsOf } from './schema.js';
 import { safeNumber, untypedValues } from './untyped-message.js';
-import { type Damage, readFields, type WireFields, type WireValue } from './wire-fields.js';
+import {
+  type Damage,
+  lastBytes,
+  readFields,
+  type WireFields,
+  type WireValue,
+} from './wire-fields.js';
 
 /*
  * Decodes the protobuf of a built-in Kubernetes type into the JSON form that the API server would
@@ -27,16 +33,15 @@ const SPECIAL_TYPES: ReadonlyMap<string, Convert> = new Map<string, Convert>([
     (fields) => (fields.size === 0 ? null : `${time(fields)}${micros(fields)}`),
   ],
   ['meta/v1.Duration', (fields) => formatGoDuration(integer(fields, 1))],
-  ['resource.Quantity', (fields) => text(fields, 1) || '0'],
+  ['resource.Quantity', (fields) => lastBytes(fields.get(1)).toString() || '0'],
   [
     'intstr.IntOrString',
-    (fields) => (integer(fields, 1) === 0n ? Number(integer(fields, 2)) : text(fields, 3)),
+    (fields) =>
+      integer(fields, 1) === 0n ? Number(integer(fields, 2)) : lastBytes(fields.get(3)).toString(),
   ],
   ['runtime.RawExtension', embeddedJson],
   ['meta/v1.FieldsV1', embeddedJson],
 ]);
-
-const EMPTY = Buffer.alloc(0);
 
 /** Maximum nesting depth of messages. A few types contain themselves. */
 const MAX_DEPTH = 200;
@@ -72,7 +77,7 @@ function members(
   for (const field of fields) {
     if (found.has(field.number)) known++;
     if (field.name === '') {
-      const inner = lastBytes(found.get(field.number) ?? []) ?? EMPTY;
+      const inner = lastBytes(found.get(field.number));
       result.push(...members(field.shape, inner, reading, depth - 1));
       continue;
     }
@@ -126,7 +131,7 @@ function fieldValue(
       if (values.length === 0) return null;
       return values.map((value) => fieldValue(inner, [value], reading, depth));
     case '<': {
-      const items = readFields(lastBytes(values) ?? EMPTY, reading.damage).get(1) ?? [];
+      const items = readFields(lastBytes(values), reading.damage).get(1) ?? [];
       return items.length === 0
         ? null
         : items.map((item) => fieldValue(inner, [item], reading, depth));
@@ -135,7 +140,7 @@ function fieldValue(
       return values.length === 0 ? null : mapValue(inner, values, reading, depth);
   }
   return shape.includes('.')
-    ? messageValue(shape, lastBytes(values) ?? EMPTY, reading, depth)
+    ? messageValue(shape, lastBytes(values), reading, depth)
     : scalarValue(shape, values.at(-1));
 }
 
@@ -153,8 +158,8 @@ function mapValue(
   depth: number,
 ): PlainValue {
   const pairs = entries.map((entry): [string, PlainValue] => {
-    const fields = readFields(Buffer.isBuffer(entry) ? entry : EMPTY, reading.damage);
-    const name = lastBytes(fields.get(1) ?? [])?.toString() ?? '';
+    const fields = readFields(lastBytes([entry]), reading.damage);
+    const name = lastBytes(fields.get(1)).toString();
     const value = fieldValue(shape, fields.get(2) ?? [], reading, depth);
     return [name, value ?? EMPTY_VALUES[shape.charAt(0)] ?? null];
   });
@@ -176,11 +181,6 @@ function scalarValue(shape: string, value: WireValue | undefined): PlainValue {
     default:
       return safeNumber(BigInt.asIntN(64, integer));
   }
-}
-
-function lastBytes(values: readonly WireValue[]): Buffer | undefined {
-  const last = values.at(-1);
-  return Buffer.isBuffer(last) ? last : undefined;
 }
 
 /** Returns the JSON form of a message of a special type, or undefined for other types. */
@@ -208,9 +208,4 @@ function embeddedJson(fields: WireFields): PlainValue {
 function integer(fields: WireFields, number: number): bigint {
   const value = fields.get(number)?.at(-1);
   return typeof value === 'bigint' ? BigInt.asIntN(DURATION_BITS, value) : 0n;
-}
-
-function text(fields: WireFields, number: number): string {
-  const value = fields.get(number)?.at(-1);
-  return Buffer.isBuffer(value) ? value.toString() : '';
 }

@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
 import { BinaryReader } from '../../protocol/proto/wire/reader.js';
 
@@ -55,6 +56,12 @@ export function readFields(message: Buffer, damage: Damage): WireFields {
     damage.add(message, error.offset, error.reason);
   }
   return fields;
+}
+
+/** Returns the bytes of a field. As in protobuf, the last value counts, and the default is empty. */
+export function lastBytes(values: readonly WireValue[] | undefined): Buffer {
+  const last = values?.at(-1);
+  return Buffer.isBuffer(last) ? last : EMPTY_BYTES;
 }
 
 /** @throws DecodeError */

@@ -1,4 +1,4 @@
-import { diffArrays } from 'diff';
+import { type Hunk, shortestHunks } from './hunks.js';
 import type { Merged, Versions } from './merge-values.js';
 
 /*
@@ -7,19 +7,14 @@ import type { Merged, Versions } from './merge-values.js';
  * right after it, and now.
  */
 
-/** Texts that differ in more lines than this are not merged. */
-const MAX_EDITS = 2000;
 const LINE = /[^\n]*\n|[^\n]+/g;
 
 /**
  * Replaces the lines from `start` to before `end` of the text as it was right after the change. The
  * `undo` edits lead from there back to the earlier text, and the `later` ones to the present text.
  */
-interface Edit {
+interface Edit extends Hunk<string> {
   readonly side: 'undo' | 'later';
-  readonly start: number;
-  end: number;
-  lines: readonly string[];
 }
 
 /** Edits that overlap or touch, and so must be settled together. */
@@ -58,19 +53,7 @@ export function mergeLines(versions: Versions<string>): Merged<string> | undefin
 }
 
 function editsOf(from: string[], to: string[], side: Edit['side']): Edit[] | undefined {
-  const parts = diffArrays(from, to, { maxEditLength: MAX_EDITS });
-  if (parts === undefined) return undefined;
-  const edits: Edit[] = [];
-  let at = 0;
-  for (const { added, removed, count, value } of parts) {
-    if ((added || removed) && edits.at(-1)?.end !== at)
-      edits.push({ side, start: at, end: at, lines: [] });
-    const edit = edits.at(-1);
-    if (edit && removed) edit.end += count;
-    if (edit && added) edit.lines = [...edit.lines, ...value];
-    if (!added) at += count;
-  }
-  return edits;
+  return shortestHunks(from, to, to)?.map((hunk) => ({ ...hunk, side }));
 }
 
 function regionsOf(edits: readonly Edit[]): Region[] {
@@ -95,7 +78,7 @@ function linesOf({ start, end, edits }: Region, side: Edit['side'], base: string
   const parts: (readonly string[])[] = [];
   let at = start;
   for (const edit of edits.filter((each) => each.side === side)) {
-    parts.push(base.slice(at, edit.start), edit.lines);
+    parts.push(base.slice(at, edit.start), edit.items);
     at = edit.end;
   }
   return [...parts.flat(), ...base.slice(at, end)];

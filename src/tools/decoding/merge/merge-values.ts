@@ -1,4 +1,3 @@
-import { diffArrays } from 'diff';
 import {
   isPlainList,
   isPlainObject,
@@ -10,6 +9,7 @@ import {
   safeJsonString,
 } from '../../../base/plain-value.js';
 import { valueAt } from '../object-fields.js';
+import { type Hunk, shortestHunks } from './hunks.js';
 
 /*
  * The three-way merge with which `revert` takes one change back and keeps the later ones. Suppose a
@@ -22,8 +22,6 @@ import { valueAt } from '../object-fields.js';
  * every item has it, and no two have the same value in it.
  */
 const ITEM_KEYS = ['name', 'id', 'key', 'mountPath', 'uid'];
-/** Lists that differ in more items than this count as replaced as a whole. */
-const MAX_EDITS = 2000;
 
 /** Undefined for a field that is not there. */
 type Value = PlainValue | undefined;
@@ -77,13 +75,6 @@ export function canonicalText(value: PlainValue): string {
   if (!isPlainObject(value)) return plainJson(value);
   const members = Object.entries(value).map(([name, one]) => plainJson(name) + canonicalText(one));
   return `{${members.sort().join()}}`;
-}
-
-/** One difference between two lists: `items` replace the items from `start` to before `end`. */
-interface Hunk {
-  readonly start: number;
-  end: number;
-  items: List;
 }
 
 class Merge {
@@ -271,7 +262,7 @@ function byKey(list: List, key: string): Map<string, PlainValue> | undefined {
   return items;
 }
 
-/** Returns the edits that turn one list into another. */
+/** Returns the edits that turn one list into another. Too many count as one, of the whole list. */
 function hunksOf(from: List, to: List): Hunk[] {
   const [old, current] = [from.map(canonicalText), to.map(canonicalText)];
   const whole = { start: 0, end: from.length, items: to };
@@ -285,28 +276,6 @@ function hunksOf(from: List, to: List): Hunk[] {
       .map((item, index) => ({ start: start + index, end: start + index + 1, items: [item] }))
       .filter((one) => !isSameValue(one.items[0], from[one.start]));
   });
-}
-
-/**
- * Returns the shortest diff of two lists, or undefined if it has too many edits.
- * @param old the canonical texts of the first list's items
- * @param current the canonical texts of the items of `to`
- */
-function shortestHunks(old: string[], current: string[], to: List): Hunk[] | undefined {
-  const parts = diffArrays(old, current, { maxEditLength: MAX_EDITS });
-  if (parts === undefined) return undefined;
-  const hunks: Hunk[] = [];
-  let [at, target] = [0, 0];
-  for (const { added, removed, count } of parts) {
-    if ((added || removed) && hunks.at(-1)?.end !== at)
-      hunks.push({ start: at, end: at, items: [] });
-    const hunk = hunks.at(-1);
-    if (hunk && removed) hunk.end += count;
-    if (hunk && added) hunk.items = [...hunk.items, ...to.slice(target, target + count)];
-    if (!added) at += count;
-    if (!removed) target += count;
-  }
-  return hunks;
 }
 
 /**
