@@ -4,7 +4,7 @@
  */
 
 import { errorMessage } from '../base/errors.js';
-import { ToolError, type ToolErrorKind } from '../base/tool-error.js';
+import { ToolError, type ToolErrorKind, type ToolErrorOptions } from '../base/tool-error.js';
 
 /** Exit codes of etcdctl and etcdutl (etcd: pkg/cobrautl/error.go). */
 export const ExitCode = {
@@ -34,11 +34,6 @@ export const ExitCode = {
 /** Exit code that a shell reports for a process ended by SIGPIPE: 128 + 13. */
 export const EXIT_BROKEN_PIPE = 141;
 
-interface FailureOptions {
-  readonly cause?: unknown;
-  readonly hint?: string | undefined;
-}
-
 /**
  * Ends the command: the program prints `Error: <message>` and exits with `exitCode`. Without a
  * message it prints nothing, because the command has already reported the failure.
@@ -49,7 +44,7 @@ export class CommandFailure extends Error {
   /** A second line for stderr: the likely cause, or what the user can try. */
   readonly hint: string | undefined;
 
-  constructor(exitCode: number, message?: string, options: FailureOptions = {}) {
+  constructor(exitCode: number, message?: string, options: ToolErrorOptions = {}) {
     super(message ?? '', 'cause' in options ? { cause: options.cause } : {});
     this.exitCode = exitCode;
     this.hint = options.hint;
@@ -57,7 +52,7 @@ export class CommandFailure extends Error {
 }
 
 /** Returns the failure for a command line that makes no sense. */
-export function badArguments(message: string, options?: FailureOptions): CommandFailure {
+export function badArguments(message: string, options?: ToolErrorOptions): CommandFailure {
   return new CommandFailure(ExitCode.BadArguments, message, options);
 }
 

@@ -1,5 +1,6 @@
 import { BlockList, isIP, isIPv6 } from 'node:net';
 import { domainToASCII } from 'node:url';
+import { unescaped } from '../base/url-escapes.js';
 import type { Endpoint, HttpProxy } from './endpoint.js';
 
 /** Environment variables by name. */
@@ -62,15 +63,6 @@ function parseProxy(text: string, defaultPort = DEFAULT_PORT): HttpProxy | undef
     port: port === '' ? defaultPort : Number(port),
     ...(login === ':' ? {} : { authorization: `Basic ${Buffer.from(login).toString('base64')}` }),
   };
-}
-
-/** Decodes escapes such as `%40`. Returns the text unchanged if it contains an invalid escape. */
-function unescaped(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }
 
 type Matcher = (host: string, port: number) => boolean;

@@ -3,7 +3,7 @@ import { type Permission, Permission_Type } from '../../protocol/proto/gen/authp
 import { quoteOctal } from '../../protocol/proto/text/quote.js';
 import type { Row } from '../../storage/offline/database.js';
 import type { DecodedRow } from '../../tools/files/database/decode-row.js';
-import { JsonObject } from '../output/go-json.js';
+import { JsonObject, jsonBytes } from '../output/go-json.js';
 import { enumName, leaseId } from '../output/go-text.js';
 
 /*
@@ -17,7 +17,7 @@ export function rowText([key, value]: Row): string {
 }
 
 export function rowJson([key, value]: Row): JsonObject {
-  return new JsonObject().raw('key', base64(key)).raw('value', base64(value));
+  return new JsonObject().raw('key', jsonBytes(key)).raw('value', jsonBytes(value));
 }
 
 /** Formats a row like etcd-dump-db with `--decode`. */
@@ -65,7 +65,7 @@ export function decodedJson(row: DecodedRow): JsonObject {
         .requiredNumber('main', row.main)
         .requiredNumber('sub', row.sub)
         .requiredBoolean('tombstone', row.isTombstone)
-        .raw('key', base64(keyValue.key))
+        .raw('key', jsonBytes(keyValue.key))
         .number('create_revision', keyValue.createRevision)
         .number('mod_revision', keyValue.modRevision)
         .number('version', keyValue.version)
@@ -118,8 +118,4 @@ function permissionJson({ permType, key, rangeEnd }: Permission): string {
     .bytes('key', key)
     .bytes('range_end', rangeEnd)
     .toString();
-}
-
-function base64(bytes: Buffer): string {
-  return `"${bytes.toString('base64')}"`;
 }

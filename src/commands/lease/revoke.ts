@@ -1,4 +1,4 @@
-import { leaseIdArgument } from '../../cli/cluster/lease-id.js';
+import { leaseIdArgument } from '../../cli/etcdctl/kv/lease-id.js';
 import { ExitCode } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';

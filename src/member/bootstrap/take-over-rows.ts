@@ -7,6 +7,7 @@ import { RowFormError, rowNumber } from '../../storage/backend/row-form.js';
 import { BboltError } from '../../storage/bbolt/bbolt-error.js';
 import type { StoredElement } from '../../storage/bbolt/leaf.js';
 import { isTombstoneKey, REVISION_KEY_BYTES } from '../../storage/mvcc/revision-key.js';
+import { shownRowKey } from '../../storage/offline/row-error.js';
 import { decodeLease } from '../lease/lease-row.js';
 import { decodeDowngrade } from '../membership/downgrade.js';
 import { decodeMember } from '../membership/member.js';
@@ -14,11 +15,6 @@ import { decodeMember } from '../membership/member.js';
 const SEPARATOR = 0x5f;
 /** Offset of the sub revision in a revision key, in bytes. */
 const SUB_OFFSET = 9;
-/**
- * Error messages show at most this many bytes of a key. A damaged length field can make a key very
- * long.
- */
-const MAX_SHOWN_KEY_BYTES = 64;
 
 /**
  * Maps each bucket to a function that checks a row by decoding the parts that are read at startup.
@@ -63,7 +59,7 @@ export function checkRow(path: string, bucket: Bucket, element: StoredElement): 
     const isOfRow =
       error instanceof DecodeError || error instanceof RowFormError || error instanceof SyntaxError;
     if (!isOfRow) throw error;
-    const reason = `bucket ${bucket}, row ${shown(key)}: ${error.message}`;
+    const reason = `bucket ${bucket}, row ${shownRowKey(key)}: ${error.message}`;
     throw new BboltError({ file: path, offset }, reason);
   }
 }
@@ -71,7 +67,7 @@ export function checkRow(path: string, bucket: Bucket, element: StoredElement): 
 function requireRevision(bytes: Buffer): void {
   const length = isTombstoneKey(bytes) ? REVISION_KEY_BYTES + 1 : REVISION_KEY_BYTES;
   if (bytes.length !== length || bytes[8] !== SEPARATOR) {
-    throw new RowFormError(`cannot parse revision key: ${shown(bytes)}`);
+    throw new RowFormError(`cannot parse revision key: ${shownRowKey(bytes)}`);
   }
   requireSafe(bytes.readBigUInt64BE(0));
   requireSafe(bytes.readBigUInt64BE(SUB_OFFSET));
@@ -87,9 +83,4 @@ function requireNumber(bytes: Buffer): void {
  */
 function requireSafe(value: bigint): void {
   if (value > BigInt(Number.MAX_SAFE_INTEGER)) throw new RowFormError(`${value} is too large`);
-}
-
-function shown(bytes: Buffer): string {
-  const hex = bytes.toString('hex', 0, MAX_SHOWN_KEY_BYTES);
-  return bytes.length > MAX_SHOWN_KEY_BYTES ? `${hex}...` : hex;
 }

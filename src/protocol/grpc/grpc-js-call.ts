@@ -7,7 +7,7 @@ import type { ClientAccount } from './clients/client-account.js';
 import { ConnectionMemory } from './clients/connection-memory.js';
 import { lateError } from './late-error.js';
 import type { PingPolicy } from './ping-policy.js';
-import type { MethodObserver, RpcCheck } from './rpc-observer.js';
+import type { MethodObserver, RpcCheck, ServedMethod } from './rpc-observer.js';
 import {
   type CallContext,
   type CallMetadata,
@@ -49,11 +49,6 @@ export interface ConnectionState {
 export interface CallEnvironment {
   readonly clock: Clock;
   readonly checks: readonly RpcCheck[];
-}
-
-export interface ServedMethod {
-  readonly method: RpcMethod;
-  readonly observer: MethodObserver;
 }
 
 type GrpcCall = ServerInterceptingCallInterface;

@@ -21,7 +21,6 @@ import { Clients } from './clients/clients.js';
 import {
   type CallEnvironment,
   type ConnectionState,
-  type ServedMethod,
   StreamingCall,
   UnaryCall,
 } from './grpc-js-call.js';
@@ -34,7 +33,7 @@ import {
   takeStreamListener,
 } from './grpc-js-internals.js';
 import { PingPolicy } from './ping-policy.js';
-import { silentRpcObserver } from './rpc-observer.js';
+import { type ServedMethod, silentRpcObserver } from './rpc-observer.js';
 import type { RpcTransport } from './transport.js';
 import {
   DEFAULT_KEEP_ALIVE,

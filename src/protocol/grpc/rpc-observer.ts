@@ -1,5 +1,5 @@
 import type { GrpcCode } from '../proto/errors.js';
-import type { CallContext, MethodKind } from './transport.js';
+import type { CallContext, MethodKind, RpcMethod } from './transport.js';
 
 /**
  * Observes the calls of one method, for metrics and traces. `received` and `sent` run for every
@@ -43,3 +43,8 @@ export const silentRpcObserver: RpcObserver = { observeMethod: () => silentMetho
  * stream is opened. If it throws, the call is refused with the status of the error.
  */
 export type RpcCheck = (context: CallContext) => void;
+
+export interface ServedMethod {
+  readonly method: RpcMethod;
+  readonly observer: MethodObserver;
+}

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/platform/time/clock.js';
+import type { RangeBounds } from '../../base/range-bounds.js';
 import type { WatcherQuota } from '../../member/watch/watch-stream.js';
 import { accountOf } from '../../protocol/grpc/clients/client-account.js';
 import {
@@ -16,7 +17,6 @@ import { LimitedStream } from './limited-stream.js';
 import type { Limiter } from './limiter.js';
 import { requestSpans } from './request-keys.js';
 import type { Identity } from './rule.js';
-import type { KeySpan } from './rule-settings.js';
 import type { Ticket } from './ticket.js';
 
 /** Connects a {@link Limiter} to the calls of clients. */
@@ -71,7 +71,7 @@ export class LimitedMethods {
   #responseStream(stream: ServerStream): ServerStream {
     const { context } = stream;
     let identity = this.#as('', context);
-    let spans: readonly KeySpan[] = [];
+    let spans: readonly RangeBounds[] = [];
     let started: Ticket | undefined;
     let isClosed = false;
     stream.onClose(() => {

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/platform/time/clock.js';
+import type { RangeBounds } from '../../base/range-bounds.js';
 import type { WatcherQuota } from '../../member/watch/watch-stream.js';
 import type { WatcherOptions } from '../../member/watch/watcher-options.js';
 import type { ClientAccount } from '../../protocol/grpc/clients/client-account.js';
@@ -8,7 +9,7 @@ import { etcdError, GrpcCode, RpcError } from '../../protocol/proto/errors.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import { type RequestSpan, requestSpans } from './request-keys.js';
 import { type Allowance, type Identity, Rule } from './rule.js';
-import type { KeySpan, RuleSettings } from './rule-settings.js';
+import type { RuleSettings } from './rule-settings.js';
 import { Ticket } from './ticket.js';
 
 /** A connection beyond a limit is closed after this time, so that its client sees the refusal. */
@@ -20,7 +21,7 @@ export interface LimiterOptions {
   readonly clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
   readonly clients: Iterable<ClientAccount>;
   /** Returns the number of keys that exist now. */
-  readonly countKeys: (span: KeySpan) => number;
+  readonly countKeys: (span: RangeBounds) => number;
 }
 
 /** The latest identity on a connection, with the rules that match it. */
@@ -139,7 +140,7 @@ export class Limiter {
    * @param spans the keys that the stream's request names
    * @returns how long the stream should pause, in ms
    */
-  sent(identity: Identity, path: string, spans: readonly KeySpan[], bytes: number): number {
+  sent(identity: Identity, path: string, spans: readonly RangeBounds[], bytes: number): number {
     let pause = 0;
     for (const rule of this.#rulesOf(identity)) {
       const { bytesPerSecond, prefixes, onlyCounts, maxWaitMillis } = rule.settings;

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, keyText } from '../../base/bytes.js';
-import { boundsOf } from '../../base/range-bounds.js';
+import { boundsOf, type RangeBounds } from '../../base/range-bounds.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
 import type {
   DeleteRangeRequest,
@@ -8,10 +8,9 @@ import type {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { limitOf } from '../../protocol/proto/requests/range-rules.js';
 import { type RpcDefinition, SERVICES } from '../../protocol/proto/services.js';
-import type { KeySpan } from './rule-settings.js';
 
 /** Keys that a request names. */
-export interface RequestSpan extends KeySpan {
+export interface RequestSpan extends RangeBounds {
   /** The request returns or deletes at most this many of them. */
   readonly mostKeys: number;
 }

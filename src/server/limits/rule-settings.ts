@@ -1,15 +1,8 @@
-import type { KeyText } from '../../base/bytes.js';
+import type { RangeBounds } from '../../base/range-bounds.js';
 import type { AddressSet } from '../../protocol/net/address-set.js';
 
 /** Who shares one allowance: all whom the rule matches, or those who have this in common. */
 export const SHARERS = ['rule', 'user', 'certificate', 'address', 'connection'] as const;
-
-/** The keys from `start` up to, but not including, `end`. */
-export interface KeySpan {
-  readonly start: KeyText;
-  /** Undefined: no upper bound. */
-  readonly end: KeyText | undefined;
-}
 
 /** One rule of the limits file. An undefined condition matches all; an absent limit is infinite. */
 export interface RuleSettings {
@@ -21,7 +14,7 @@ export interface RuleSettings {
   readonly addresses: AddressSet | undefined;
   /** Paths of methods. */
   readonly methods: ReadonlySet<string> | undefined;
-  readonly prefixes: readonly KeySpan[] | undefined;
+  readonly prefixes: readonly RangeBounds[] | undefined;
   readonly per: (typeof SHARERS)[number];
   readonly requestsPerSecond: number;
   readonly bytesPerSecond: number;

@@ -1,10 +1,10 @@
 import { keyText } from '../../base/bytes.js';
 import { parseGoDuration } from '../../base/go-format.js';
 import { prefixEnd } from '../../base/key-range.js';
+import type { RangeBounds } from '../../base/range-bounds.js';
 import { METHODS_BY_PATH } from '../../protocol/proto/services.js';
 import { VITAL_METHODS } from '../services/checks.js';
 import { spanOf } from './request-keys.js';
-import type { KeySpan } from './rule-settings.js';
 
 /** Readers of the values in a limits file. Each throws an Error that says what is expected. */
 
@@ -63,7 +63,7 @@ export function readName(text: string): string {
   throw new Error('expected up to 64 letters, digits, dots, dashes and underscores');
 }
 
-export function readPrefix(text: string): KeySpan {
+export function readPrefix(text: string): RangeBounds {
   if (text.endsWith('*')) throw new Error('a prefix has no wildcard; leave out the *');
   const prefix = Buffer.from(text);
   return { start: keyText(prefix), end: spanOf(prefix, prefixEnd(prefix)).end };

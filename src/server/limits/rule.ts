@@ -1,7 +1,7 @@
 import type { Timer } from '../../base/platform/time/clock.js';
-import { overlap } from '../../base/range-bounds.js';
+import { overlap, type RangeBounds } from '../../base/range-bounds.js';
 import type { ClientAccount } from '../../protocol/grpc/clients/client-account.js';
-import type { KeySpan, RuleSettings } from './rule-settings.js';
+import type { RuleSettings } from './rule-settings.js';
 import { TokenBucket } from './token-bucket.js';
 
 /** Weight of the latest response in the expected size of the next. */
@@ -156,7 +156,7 @@ export class Rule {
     return this.settings.methods?.has(path) !== false;
   }
 
-  matchesKeys(span: KeySpan): boolean {
+  matchesKeys(span: RangeBounds): boolean {
     return this.settings.prefixes?.some((prefix) => overlap(prefix, span)) !== false;
   }
 

@@ -1,6 +1,7 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Counter } from '../../base/metrics.js';
 import type { Timer } from '../../base/platform/time/clock.js';
+import { compareReleases } from '../../member/membership/cluster-version.js';
 import { formatId } from '../../member/membership/member.js';
 import { emitDataDirectly } from '../../protocol/net/direct-data.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
@@ -11,7 +12,7 @@ import { admitsHistory, logRefusal, type PeerContext } from './peer-context.js';
 import { preconditionError, REFUSALS, RefusedAsRemovedError } from './peer-errors.js';
 import { HISTORY_HEADER } from './peer-paths.js';
 import type { PeerStatus } from './peer-status.js';
-import { compareVersions, parseVersion, servesStreams } from './peer-version.js';
+import { parseVersion, servesStreams } from './peer-version.js';
 import { readText } from './read-text.js';
 import { createDecoder, isLinkHeartbeat, STREAM_TITLES, type StreamKind } from './stream-codec.js';
 import type { UrlPicker } from './url-picker.js';
@@ -118,7 +119,7 @@ export class StreamReader {
     const remote = parseVersion(header(response, 'x-server-version'));
     const local = parseVersion(serverVersion);
     if (remote === undefined || local === undefined) throw new Error('malformed server version');
-    if (compareVersions(remote, local) < 0 && !servesStreams(remote)) {
+    if (compareReleases(remote, local) < 0 && !servesStreams(remote)) {
       throw new UnsupportedStreamError('unsupported stream type');
     }
     // Other refusals come before the peer has looked at the history, and say nothing about its own.

@@ -39,17 +39,7 @@ export class LocalCalls {
     const method = this.#methods.get(path);
     if (method?.kind !== 'unary') throw new Error(`no local method ${path}`);
     if (signal?.aborted) throw etcdError('ContextCanceled');
-    const { metadata, peer, account, commonName, deadlineMillis } = client;
-    const context: CallContext = {
-      method: path,
-      metadata,
-      peer,
-      account,
-      commonName,
-      deadlineMillis,
-      signal: signal ?? NEVER_ABORTED,
-      identified: (username) => client.identified?.(username),
-    };
+    const context: CallContext = { ...onBehalfOf(client, path), signal: signal ?? NEVER_ABORTED };
     const bytes = asBuffer(codec.encode(codec.create(request)).finish());
     return response.decode(joinResponse(await method.handle(bytes, context)));
   }
@@ -74,19 +64,7 @@ export class LocalCalls {
     const method = this.#methods.get(path);
     if (method === undefined || method.kind === 'unary') throw new Error(`no local method ${path}`);
     if (signal?.aborted) return;
-    const { metadata, peer, account, commonName, deadlineMillis } = client;
-    const stream = new LocalStream(
-      {
-        method: path,
-        metadata,
-        peer,
-        account,
-        commonName,
-        deadlineMillis,
-        identified: (username) => client.identified?.(username),
-      },
-      signal,
-    );
+    const stream = new LocalStream(onBehalfOf(client, path), signal);
     method.handle(stream);
     const value = WatchCreateRequest.create(range);
     const request = WatchRequest.create({ requestUnion: { $case: 'createRequest', value } });
@@ -98,4 +76,11 @@ export class LocalCalls {
       if (events.length > 0) yield { header, events };
     }
   }
+}
+
+/** Returns the context for a call of another method, with the client's identity and deadline. */
+function onBehalfOf(client: CallContext, method: string): Omit<CallContext, 'signal'> {
+  const { metadata, peer, account, commonName, deadlineMillis } = client;
+  const identified = (username: string): void => client.identified?.(username);
+  return { method, metadata, peer, account, commonName, deadlineMillis, identified };
 }

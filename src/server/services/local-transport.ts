@@ -1,6 +1,11 @@
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { ClientAccount } from '../../protocol/grpc/clients/client-account.js';
-import type { MethodObserver, RpcCheck, RpcObserver } from '../../protocol/grpc/rpc-observer.js';
+import type {
+  MethodObserver,
+  RpcCheck,
+  RpcObserver,
+  ServedMethod,
+} from '../../protocol/grpc/rpc-observer.js';
 import {
   type CallMetadata,
   type IdentifiedCall,
@@ -35,18 +40,13 @@ export interface LocalClient {
   readonly signal: AbortSignal;
 }
 
-interface Served {
-  readonly method: RpcMethod;
-  readonly observer: MethodObserver;
-}
-
 /**
  * Serves calls inside the process, with the same checks, limits, metrics and audit lines as gRPC
  * calls.
  */
 export class LocalTransport {
   readonly #options: LocalTransportOptions;
-  readonly #served: ReadonlyMap<string, Served>;
+  readonly #served: ReadonlyMap<string, ServedMethod>;
 
   constructor(options: LocalTransportOptions) {
     this.#options = options;
@@ -101,7 +101,7 @@ export class LocalTransport {
     return stream;
   }
 
-  #find(path: string): Served {
+  #find(path: string): ServedMethod {
     const served = this.#served.get(path);
     if (served === undefined) throw new Error(`no method ${path}`);
     return served;

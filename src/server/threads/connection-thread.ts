@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { type MessagePort, Worker } from 'node:worker_threads';
 import type { Logger } from '../../base/logger.js';
 import type { Clients } from '../../protocol/grpc/clients/clients.js';
-import type { ServedMethod } from '../../protocol/grpc/http2/http2-call.js';
+import type { ServedMethod } from '../../protocol/grpc/rpc-observer.js';
 import { CallDispatcher } from '../../protocol/grpc/threads/call-dispatcher.js';
 import { RecordWriter } from '../../protocol/grpc/threads/records.js';
 import type { RpcTransportOptions } from '../../protocol/grpc/transport-options.js';

@@ -1,4 +1,4 @@
-import { writeBytes } from '../../base/bytes.js';
+import { setUint32Le, writeBytes } from '../../base/bytes.js';
 import { compareWith } from '../../base/compare-ranges.js';
 import { BboltError, type BboltSite } from './bbolt-error.js';
 import {
@@ -8,7 +8,6 @@ import {
   PAGE_HEADER_BYTES,
   PageKind,
   readU64,
-  writeU32,
   writeU64,
 } from './page.js';
 
@@ -39,8 +38,8 @@ export function encodeBranch(
   let element = at + PAGE_HEADER_BYTES;
   let data = element + children.length * ELEMENT_BYTES;
   for (const child of children) {
-    writeU32(target, element, data - element);
-    writeU32(target, element + 4, child.key.length);
+    setUint32Le(target, element, data - element);
+    setUint32Le(target, element + 4, child.key.length);
     writeU64(target, element + 8, child.page);
     data = writeBytes(target, data, child.key);
     element += ELEMENT_BYTES;

@@ -1,6 +1,6 @@
-import { copyOf, writeBytes } from '../../base/bytes.js';
+import { copyOf, setUint32Le, writeBytes } from '../../base/bytes.js';
 import { BUCKET_FLAG, BUCKET_HEADER_BYTES, type LeafElement } from './leaf.js';
-import { ELEMENT_BYTES, encodePageHeader, PAGE_HEADER_BYTES, PageKind, writeU32 } from './page.js';
+import { ELEMENT_BYTES, encodePageHeader, PAGE_HEADER_BYTES, PageKind } from './page.js';
 
 /** Initial buffer size, enough for most leaf pages. */
 const USUAL_DATA_BYTES = 4096;
@@ -121,11 +121,11 @@ export class PackedLeaf implements OpenLeaf {
     for (let index = 0; index < 3 * count; index += 3) {
       const keyBytes = this.#elements[index + 1] as number;
       const valueBytes = this.#elements[index + 2] as number;
-      writeU32(target, element, this.#elements[index] as number);
+      setUint32Le(target, element, this.#elements[index] as number);
       // The offset counts from the start of the element, not of the page.
-      writeU32(target, element + 4, data - element);
-      writeU32(target, element + 8, keyBytes);
-      writeU32(target, element + 12, valueBytes);
+      setUint32Le(target, element + 4, data - element);
+      setUint32Le(target, element + 8, keyBytes);
+      setUint32Le(target, element + 12, valueBytes);
       data += keyBytes + valueBytes;
       element += ELEMENT_BYTES;
     }

@@ -1,3 +1,5 @@
+import { setUint32Le } from '../../base/bytes.js';
+
 /** Length of a page header, and of each element of a leaf or branch page without its data. */
 export const PAGE_HEADER_BYTES = 16;
 export const ELEMENT_BYTES = 16;
@@ -30,7 +32,7 @@ export function encodePageHeader(target: Buffer, at: number, header: PageHeader)
   writeU64(target, at, header.id);
   target.writeUInt16LE(header.flags, at + 8);
   target.writeUInt16LE(header.count, at + 10);
-  writeU32(target, at + 12, header.overflow);
+  setUint32Le(target, at + 12, header.overflow);
 }
 
 /** Decodes a page header. `source` must contain the whole header. */
@@ -52,14 +54,6 @@ export function readU64(source: Buffer, at: number): number {
 }
 
 export function writeU64(target: Buffer, at: number, value: number): void {
-  writeU32(target, at, value % 2 ** 32);
-  writeU32(target, at + 4, Math.floor(value / 2 ** 32));
-}
-
-/** Like `writeUInt32LE`, but faster, because it does not check its arguments. */
-export function writeU32(target: Uint8Array, at: number, value: number): void {
-  target[at] = value;
-  target[at + 1] = value >>> 8;
-  target[at + 2] = value >>> 16;
-  target[at + 3] = value >>> 24;
+  setUint32Le(target, at, value % 2 ** 32);
+  setUint32Le(target, at + 4, Math.floor(value / 2 ** 32));
 }

@@ -21,7 +21,7 @@ export class DatabaseRowError extends Error {
 
   constructor(file: string, bucket: string, key: Buffer, reason: string, place?: RowPlace) {
     const where = place === undefined ? '' : ` (offset ${place.offset})`;
-    super(`${file}: bucket ${bucket}, row ${shown(key)}: ${reason}${where}`);
+    super(`${file}: bucket ${bucket}, row ${shownRowKey(key)}: ${reason}${where}`);
     this.file = file;
     this.bucket = bucket;
     this.key = key;
@@ -39,7 +39,7 @@ export class DatabaseRowError extends Error {
   }
 }
 
-function shown(key: Buffer): string {
+export function shownRowKey(key: Buffer): string {
   const hex = key.toString('hex', 0, MAX_SHOWN_KEY_BYTES);
   return key.length > MAX_SHOWN_KEY_BYTES ? `${hex}...` : hex;
 }

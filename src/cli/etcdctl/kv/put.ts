@@ -4,11 +4,10 @@
  */
 
 import { argumentBytes } from '../../../base/argument-bytes.js';
-import { errorMessage } from '../../../base/errors.js';
 import { boolFlag, type FlagValues, valueFlag } from '../../../base/flags/declaration.js';
-import { parseGoInt } from '../../../base/flags/flag-values.js';
 import type { PutRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { badArguments } from '../../exit.js';
+import { leaseIdArgument } from './lease-id.js';
 
 export const PUT_USAGE = 'put [options] <key> <value> (<value> can also be given from stdin)';
 
@@ -41,7 +40,7 @@ export async function putRequest(
   return {
     key: argumentBytes(key),
     value: content,
-    lease: leaseOf(flags.lease),
+    lease: leaseIdArgument(flags.lease, 'lease ID'),
     prevKv: flags['prev-kv'],
     ignoreValue,
     ignoreLease: flags['ignore-lease'],
@@ -56,13 +55,4 @@ async function valueOrInput(
   const input = await readInput();
   if (input.length === 0) throw badArguments(WRONG_COUNT);
   return input;
-}
-
-function leaseOf(text: string): bigint {
-  try {
-    return parseGoInt(text, 16);
-  } catch (error) {
-    const cause = errorMessage(error);
-    throw badArguments(`bad lease ID (${cause}), expecting ID in Hex`);
-  }
 }

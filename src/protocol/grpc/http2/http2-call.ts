@@ -9,14 +9,13 @@ import {
   type MessageRules,
 } from '../framing/message-prefix.js';
 import { lateError } from '../late-error.js';
-import type { MethodObserver, RpcCheck } from '../rpc-observer.js';
+import type { MethodObserver, RpcCheck, ServedMethod } from '../rpc-observer.js';
 import {
   type CallMetadata,
   type FramedMessages,
   type IdentifiedCall,
   LargeMessage,
   type ResponseMessage,
-  type RpcMethod,
 } from '../transport.js';
 import { DISTANT_MILLIS, type DistantDeadlines } from './distant-deadlines.js';
 import { Http2Stream } from './http2-stream.js';
@@ -30,11 +29,6 @@ import type { ResponseWriter } from './response-writer.js';
 const MAX_TIMER_MILLIS = 2 ** 31 - 1;
 
 const OK: RpcStatus = { code: GrpcCode.OK, message: '' };
-
-export interface ServedMethod {
-  readonly method: RpcMethod;
-  readonly observer: MethodObserver;
-}
 
 /** Dependencies that all calls of a transport share. */
 export interface CallEnvironment {

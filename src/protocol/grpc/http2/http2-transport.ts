@@ -3,7 +3,7 @@ import type { Clock } from '../../../base/platform/time/clock.js';
 import { GrpcCode } from '../../proto/errors.js';
 import { Clients } from '../clients/clients.js';
 import { PingPolicy } from '../ping-policy.js';
-import { silentRpcObserver } from '../rpc-observer.js';
+import { type ServedMethod, silentRpcObserver } from '../rpc-observer.js';
 import type { RpcTransport } from '../transport.js';
 import {
   DEFAULT_KEEP_ALIVE,
@@ -16,7 +16,7 @@ import {
   type RpcTransportOptions,
 } from '../transport-options.js';
 import { unknownMethod } from '../unknown-method.js';
-import type { CallConnection, CallEnvironment, Http2Call, ServedMethod } from './http2-call.js';
+import type { CallConnection, CallEnvironment, Http2Call } from './http2-call.js';
 import { Http2Connection } from './http2-connection.js';
 import { InputTurns } from './input-turns.js';
 import { maxHeldBytes } from './limits.js';

@@ -1,18 +1,14 @@
 import { EMPTY_BYTES } from '../../../base/bytes.js';
 import type { Receiver } from '../../../base/deferred.js';
 import { GrpcCode, RpcError } from '../../proto/errors.js';
+import type { ServedMethod } from '../rpc-observer.js';
 import {
   passResult,
   type ResponseMessage,
   type RpcMethod,
   type UnaryHandler,
 } from '../transport.js';
-import {
-  type CallConnection,
-  type CallEnvironment,
-  Http2Call,
-  type ServedMethod,
-} from './http2-call.js';
+import { type CallConnection, type CallEnvironment, Http2Call } from './http2-call.js';
 import type { RequestHead } from './request-head.js';
 
 type UnaryMethod = Extract<RpcMethod, { kind: 'unary' }>;

@@ -1,9 +1,8 @@
 import type { GrpcCode } from '../../proto/errors.js';
 import { accountOf, type ClientAccount } from '../clients/client-account.js';
 import { ConnectionMemory } from '../clients/connection-memory.js';
-import type { ServedMethod } from '../http2/http2-call.js';
 import { FieldMetadata } from '../http2/request-head.js';
-import { silentRpcObserver } from '../rpc-observer.js';
+import { type ServedMethod, silentRpcObserver } from '../rpc-observer.js';
 import type { CallMetadata } from '../transport.js';
 import { DEFAULT_MAX_SEND_BYTES, type RpcTransportOptions } from '../transport-options.js';
 import { LargeResponses } from './large-responses.js';

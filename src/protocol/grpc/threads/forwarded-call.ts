@@ -1,11 +1,7 @@
 import { GrpcCode, RpcError } from '../../proto/errors.js';
-import {
-  type CallConnection,
-  type CallEnvironment,
-  Http2Call,
-  type ServedMethod,
-} from '../http2/http2-call.js';
+import { type CallConnection, type CallEnvironment, Http2Call } from '../http2/http2-call.js';
 import type { RequestHead } from '../http2/request-head.js';
+import type { ServedMethod } from '../rpc-observer.js';
 import type { ResponseMessage } from '../transport.js';
 import { RecordKind, type RecordWriter } from './records.js';
 

@@ -1,11 +1,7 @@
-import type {
-  CallConnection,
-  CallEnvironment,
-  Http2Call,
-  ServedMethod,
-} from '../http2/http2-call.js';
+import type { CallConnection, CallEnvironment, Http2Call } from '../http2/http2-call.js';
 import { Http2Transport } from '../http2/http2-transport.js';
 import type { RequestHead } from '../http2/request-head.js';
+import type { ServedMethod } from '../rpc-observer.js';
 import type { MethodKind } from '../transport.js';
 import { DEFAULT_MAX_RECEIVE_BYTES, type RpcTransportOptions } from '../transport-options.js';
 import type { CallForwarder } from './call-forwarder.js';

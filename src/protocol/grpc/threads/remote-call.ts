@@ -2,8 +2,7 @@ import type { Receiver } from '../../../base/deferred.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { etcdError, GrpcCode, RpcError, statusOf } from '../../proto/errors.js';
 import type { ClientAccount } from '../clients/client-account.js';
-import type { ServedMethod } from '../http2/http2-call.js';
-import type { RpcCheck } from '../rpc-observer.js';
+import type { RpcCheck, ServedMethod } from '../rpc-observer.js';
 import {
   type CallMetadata,
   type IdentifiedCall,

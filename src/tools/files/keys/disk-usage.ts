@@ -17,8 +17,8 @@ const MAX_PREFIXES = 100_000;
 
 /** Number of rows in the bucket `key`, and the total length of their keys and values. */
 interface Amount {
-  readonly rows: number;
-  readonly bytes: number;
+  rows: number;
+  bytes: number;
 }
 
 /** Disk usage of the keys with a prefix, or of a Kubernetes resource. */
@@ -29,11 +29,11 @@ export interface PrefixUsage {
    */
   readonly prefix: string;
   /** Current values: one row per key. */
-  readonly live: Amount;
+  readonly live: Readonly<Amount>;
   /** Old values that a later put replaced. */
-  readonly superseded: Amount;
+  readonly superseded: Readonly<Amount>;
   /** The last values of deleted keys, and the tombstones. */
-  readonly deleted: Amount;
+  readonly deleted: Readonly<Amount>;
 }
 
 export interface DiskUsage {
@@ -179,15 +179,10 @@ async function usedPages(database: Database, keyPages: number): Promise<number> 
   return pages;
 }
 
-interface MutableAmount {
-  rows: number;
-  bytes: number;
-}
-
 interface MutableUsage {
-  live: MutableAmount;
-  superseded: MutableAmount;
-  deleted: MutableAmount;
+  live: Amount;
+  superseded: Amount;
+  deleted: Amount;
 }
 
 const KINDS = ['live', 'superseded', 'deleted'] as const;

@@ -3,6 +3,8 @@
  * snapshot must change for that: the members, the position in the Raft log and, on request, the
  * latest revision and the switch for authentication.
  */
+
+import type { FirstMember } from '../../../member/bootstrap/new-member.js';
 import { FollowState } from '../../../protocol/proto/gen/etcdkitpb/follow.js';
 import { BUCKETS, type Bucket, type Row, type RowBatch } from '../../../storage/backend/backend.js';
 import type { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
@@ -11,20 +13,12 @@ import { FOLLOW_STATE_KEY, isFollowRow } from '../../../storage/follow-rows.js';
 import { encodeRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { userKeyOf } from '../keys/key-rows.js';
 
-/** An initial member of the restored cluster. */
-interface RestoredMember {
-  readonly id: bigint;
-  readonly peerUrls: readonly string[];
-  /** The member as JSON, used as the value of its row and as the context of its log entry. */
-  readonly context: Buffer;
-}
-
 /** The restored member and its cluster. */
 export interface RestoredCluster {
   readonly memberId: bigint;
   readonly clusterId: bigint;
-  /** Sorted by id. */
-  readonly peers: readonly RestoredMember[];
+  /** Sorted by id. The `context` of each is its JSON, which is also the value of its row. */
+  readonly peers: readonly FirstMember[];
 }
 
 /** Term of all log entries of a restored member. */
@@ -128,7 +122,7 @@ export function withAuthDisabled(changes: RowChanges, auth: readonly Row[]): Row
  * Resets the applied index and term to those of the new, short log. Otherwise a server would treat
  * new entries as already applied.
  */
-function restoredMeta(meta: readonly Row[], peers: readonly RestoredMember[]): Row[] {
+function restoredMeta(meta: readonly Row[], peers: readonly FirstMember[]): Row[] {
   // A restored standby is an independent cluster, so the rows that name its source are dropped.
   const kept = meta.filter(([key]) => !isFollowRow(key));
   const rows = new Map<string, Buffer>(
@@ -142,7 +136,7 @@ function restoredMeta(meta: readonly Row[], peers: readonly RestoredMember[]): R
   return sorted([...rows].map(([key, value]): Row => [Buffer.from(key, 'latin1'), value]));
 }
 
-function confStateJson(peers: readonly RestoredMember[]): Buffer {
+function confStateJson(peers: readonly FirstMember[]): Buffer {
   const voters = peers.map(({ id }) => String(id)).join(',');
   return Buffer.from(`{"voters":[${voters}],"auto_leave":false}`);
 }
