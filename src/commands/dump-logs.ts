@@ -1,7 +1,7 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
-import { badArguments, CommandFailure, ExitCode, incompleteLog } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import type { Invocation } from '../cli/frame/bases/base-command.js';
 import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
@@ -9,22 +9,18 @@ import { logLine } from '../cli/frame/catalog/go-log.js';
 import { PROGRAMS, type ProgramName, type Section } from '../cli/frame/catalog/programs.js';
 import type { OutputFormat } from '../cli/output/output-format.js';
 import { argumentsOf, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
-import { jsonDocument, kubernetesEntryText, yamlEntryText } from '../cli/wal/entry-documents.js';
-import { EntryDump, type EntryDumpOptions, type EntryText } from '../cli/wal/entry-dump.js';
-import { entryJson, entryLine } from '../cli/wal/entry-rows.js';
-import { logFailure } from '../cli/wal/log-failure.js';
+import { documentText } from '../cli/wal/entry-documents.js';
+import { EntryDump } from '../cli/wal/entry-dump.js';
+import { entryLine } from '../cli/wal/entry-rows.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
-import { endJson, footer, logHeading, logJson } from '../cli/wal/log-heading.js';
+import { footerText, headingText } from '../cli/wal/log-heading.js';
 import { LogDisplay } from '../cli/wal/log-reading.js';
 import { dumpRaw } from '../cli/wal/raw-dump.js';
 import type { SummaryOptions } from '../cli/wal/view/dump-summary.js';
 import { EVENTS_FLAG, lastOf, showsSummary, VIEW_FLAGS } from '../cli/wal/view-flags.js';
-import type { LogOutcomes } from '../member/replay/outcomes/log-outcomes.js';
-import type { EntryRange, LogEntry, LogReader } from '../storage/offline/log-reader.js';
-import { decodeEntryContent, ENTRY_TYPES, entryFilter } from '../tools/wal/decode-entry.js';
-import { FoundEntries } from '../tools/wal/found-entries.js';
-import { limitsOfDump } from '../tools/wal/log-limits.js';
-import { type LogChoice, logPathOf, type OpenedLog, openLog } from '../tools/wal/open-log.js';
+import { type DumpChoice, dumpLog } from '../tools/read/wal-view/log-dump.js';
+import { ENTRY_TYPES } from '../tools/wal/decode-entry.js';
+import { type LogChoice, logPathOf } from '../tools/wal/open-log.js';
 
 const DEFAULT_ENTRY_TYPES = 'Normal,ConfigChange';
 const MAX_INDEX = 2n ** 64n - 1n;
@@ -104,7 +100,7 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
   }
 
   protected override async execute(input: Input): Promise<void> {
-    const { flags } = input;
+    const { flags, given } = input;
     const names = argumentsOf(input);
     const isOwn = this.invocation.program === 'etcdkit';
     if (isOwn && names.length > 1) return this.#compare(names, input);
@@ -117,33 +113,28 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
     if (selects && flags.raw) throw badArguments('--last and --events cannot be used with --raw');
     // The full dump of a directory such as `member` begins at its first entry, not at a snapshot.
     const isReadInPlace = !isSummary && (await nodeFs.stat(typed.path))?.isDirectory === true;
-    const [opened = typed.path] = isOwn && !isReadInPlace ? await this.openMembers(names) : [];
-    // The selected entries may lie before the last snapshot.
-    const startIndex = typed.startIndex ?? (selects && typed.snapshotName === '' ? 0 : undefined);
-    const choice = { ...typed, path: opened, startIndex };
+    const [path = typed.path] = isOwn && !isReadInPlace ? await this.openMembers(names) : [];
+    const choice: DumpChoice = {
+      ...typed,
+      path,
+      to: given.has('end-index') ? Number(flags['end-index']) - 1 : undefined,
+      types: isSummary && !given.has('entry-type') ? undefined : entryTypes(flags['entry-type']),
+      onlyEvents: flags.events,
+      last: lastOf(input),
+    };
     await (isSummary ? this.#summarize(choice, input) : this.#dumpInFull(choice, input, format));
     if (!flags.raw) requireDecrypted(await decodeOptions(flags));
   }
 
-  async #summarize({ path, walDirectory, startIndex = 0 }: LogChoice, input: Input): Promise<void> {
-    const { flags, given } = input;
+  async #summarize(choice: DumpChoice, input: Input): Promise<void> {
     const { dumpSummary } = await import('../cli/wal/view/dump-summary.js');
-    const { isClusterEvent } = await import('../tools/read/wal-view/member-survey.js');
-    const isOfType = given.has('entry-type') ? entryFilter(this.#entryTypes(flags)) : undefined;
-    const isWanted = (entry: LogEntry): boolean =>
-      (!flags.events || isClusterEvent(entry)) && isOfType?.(decodeEntryContent(entry)) !== false;
-    const choice = {
-      from: startIndex,
-      to: given.has('end-index') ? Number(flags['end-index']) - 1 : undefined,
-      last: lastOf(input),
-      isWanted: flags.events || isOfType ? isWanted : undefined,
-    };
-    await this.#withDisplay(path, flags, (options) =>
-      dumpSummary({ dataDirectory: path, walDirectory }, choice, options),
-    );
+    this.#warnOfUnknownTypes(choice);
+    const options = await this.#summaryOptions(input);
+    await options.display.during(choice.path, () => dumpSummary(choice, options));
   }
 
-  async #compare(names: readonly string[], { flags, given }: Input): Promise<void> {
+  async #compare(names: readonly string[], input: Input): Promise<void> {
+    const { flags, given } = input;
     const misplaced = ['full', ...FULL_FLAGS, ...ONE_MEMBER_FLAGS].find((name) => given.has(name));
     if (misplaced !== undefined)
       throw badArguments(`--${misplaced} cannot be used with several members`);
@@ -153,198 +144,73 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
     const count = Number(flags.limit) || Number.POSITIVE_INFINITY;
     const paths = await this.openMembers(names);
     const { dumpMembers } = await import('../cli/wal/view/dump-summary.js');
-    await this.#withDisplay(names.join(), flags, (options) =>
+    const options = await this.#summaryOptions(input);
+    await options.display.during(names.join(), () =>
       dumpMembers(paths, { asJson, showsEvents: flags.events, count }, options),
     );
-    requireDecrypted(await decodeOptions(flags));
+    requireDecrypted(options.decoding);
   }
 
-  async #withDisplay(
-    path: string,
-    flags: Input['flags'],
-    work: (options: SummaryOptions) => Promise<void>,
-  ): Promise<void> {
+  async #summaryOptions({ flags }: Input): Promise<SummaryOptions> {
     const { terminal } = this;
+    const { fields: listsFields, events: foldsCompactions } = flags;
     const display = new LogDisplay(terminal, (content) => this.write(content));
     const decoding = await decodeOptions(flags);
-    try {
-      await work({
-        terminal,
-        display,
-        decoding,
-        listsFields: flags.fields,
-        foldsCompactions: flags.events,
-      });
-    } catch (error) {
-      throw logFailure(error, path);
-    } finally {
-      display.end();
-    }
+    return { terminal, display, write: display.write, decoding, listsFields, foldsCompactions };
   }
 
-  async #dumpInFull(choice: LogChoice, input: Input, format: OutputFormat): Promise<void> {
-    const { flags } = input;
-    const printing = await dumpFormat(format, flags);
+  async #dumpInFull(choice: DumpChoice, { flags }: Input, format: OutputFormat): Promise<void> {
+    const decoder = flags['stream-decoder'];
+    const decodesValues = format === 'yaml' || format === 'k8s';
+    if (decodesValues && decoder !== '')
+      throw new CommandFailure(ExitCode.Error, `--stream-decoder cannot be used with -w ${format}`);
+    const decoding = decodesValues ? await decodeOptions(flags) : {};
     const { terminal } = this;
     const display = new LogDisplay(terminal, (content) => this.write(content));
     const { write, onProgress } = display;
-    let path = choice.path;
-    let opened: OpenedLog | undefined;
-    try {
-      path = await logPathOf(nodeFs, choice);
-      if (flags.raw) {
-        const log = (text: string) => display.tell(logLine(this.invocation.program, text));
-        const options = { log, terminal, write, onProgress, startIndex: flags['start-index'] };
-        await dumpRaw(nodeFs, path, { ...options, asJson: format === 'json' });
-        return;
-      }
-      const outcomes = flags.outcomes ? await outcomesOf(choice, display) : undefined;
-      opened = await openLog(nodeFs, choice, { onProgress });
-      await this.#dump(opened, choice, input, { ...printing, display, outcomes });
-    } catch (error) {
-      throw logFailure(error, path);
-    } finally {
-      display.end();
-      await opened?.reader.close();
+    const output = { terminal, write, asJson: format === 'json' };
+    const path = await display.during(choice.path, () => logPathOf(nodeFs, choice));
+    if (flags.raw) {
+      const log = (text: string) => display.tell(logLine(this.invocation.program, text));
+      const options = { ...output, log, onProgress, startIndex: flags['start-index'] };
+      return display.during(path, () => dumpRaw(nodeFs, path, options));
     }
-  }
-
-  /**
-   * Prints the heading, the entries and the footer, and then reports the entries that could not be
-   * read because they are damaged or missing.
-   * @throws CommandFailure, WalError, ErrnoException
-   */
-  async #dump(
-    { snapshot, from, reader }: OpenedLog,
-    { startIndex }: LogChoice,
-    input: Input,
-    { asJson, entryText, jsonText, display, outcomes }: DumpContext,
-  ): Promise<void> {
-    const { terminal } = this;
-    const { flags } = input;
-    const { outline } = reader;
-    const { write } = display;
-    const { 'entry-type': typeList, 'stream-decoder': decoder } = flags;
-    const endIndex = Number(flags['end-index']);
-    const heading = { snapshot, startIndex, outline, from, endIndex, hasDecoder: decoder !== '' };
-    await write(jsonText === undefined ? logHeading(heading) : jsonText(logJson(heading)));
-    const passes = entryFilter(this.#entryTypes(flags));
-    const range = { from, to: endIndex - 1 };
-    const isSelected = await selection(reader, range, passes, input);
-    const dump = new EntryDump({
-      terminal,
-      write,
-      asJson,
-      entryText,
-      passes,
-      endIndex,
-      decoder,
+    const entryText = documentText(format, decoding) ?? entryLine;
+    const dump = new EntryDump({ ...output, entryText });
+    await display.during(path, async () => {
+      // What became of a request depends on the entries before the first one that is shown, so the
+      // log is opened separately for that, with all of its files.
+      const outcomes = flags.outcomes
+        ? await display.withLog([choice.path], flags['wal-dir'], (log) => display.outcomesOf(log))
+        : undefined;
+      try {
+        const result = await dumpLog(nodeFs, choice, {
+          onProgress,
+          onHeading: async (heading) => {
+            await write(headingText(heading, format, decoder !== ''));
+            this.#warnOfUnknownTypes(choice);
+            if (decoder !== '') dump.startDecoder(decoder);
+          },
+          onEntry: (entry, content) =>
+            dump.take(outcomes ? { ...entry, outcome: outcomes.of(entry) } : entry, content),
+        });
+        await dump.end();
+        await write(footerText(result, format, flags['entry-type']));
+        display.requireComplete(result.limits);
+      } finally {
+        await dump.close();
+      }
     });
-    try {
-      await reader.entries((entry) => {
-        if (!isSelected(entry)) return undefined;
-        return dump.take(outcomes ? { ...entry, outcome: outcomes.of(entry) } : entry);
-      }, range);
-      await dump.end();
-    } finally {
-      await dump.close();
-    }
-    const { count } = dump;
-    const limits = limitsOfDump(reader, range);
-    const isIncomplete = limits.faults.length > 0;
-    const end = jsonText?.(endJson(typeList, count, isIncomplete)) ?? footer(typeList, count);
-    await write(end);
-    display.tellLimits(limits);
-    if (isIncomplete) throw incompleteLog();
   }
 
-  /** Returns the types of `--entry-type`, and warns of unknown ones. */
-  #entryTypes({ 'entry-type': list }: Input['flags']): string[] {
-    const types = list === '' ? [] : list.split(',');
-    for (const type of types) if (!ENTRY_TYPES.includes(type)) this.#log(unknownType(type));
-    return types;
-  }
-
-  #log(text: string): void {
-    this.terminal.error(logLine(this.invocation.program, text));
+  #warnOfUnknownTypes({ types = [] }: DumpChoice): void {
+    for (const type of types.filter((each) => !ENTRY_TYPES.includes(each)))
+      this.terminal.error(logLine(this.invocation.program, unknownType(type)));
   }
 }
 
-/** How a format prints the entries, and what it prints before and after them. */
-interface DumpFormat {
-  readonly asJson: boolean;
-  readonly entryText: EntryDumpOptions['entryText'];
-  /**
-   * Converts the JSON heading and footer to the output format. Undefined if they are printed as
-   * plain text.
-   */
-  readonly jsonText: ((json: string) => string) | undefined;
-}
-
-interface DumpContext extends DumpFormat {
-  readonly display: LogDisplay;
-  readonly outcomes: LogOutcomes | undefined;
-}
-
-/** Returns a test for the whole entries that `--events` and `--last` select. */
-async function selection(
-  reader: LogReader,
-  range: EntryRange,
-  isOfType: ReturnType<typeof entryFilter>,
-  input: Input,
-): Promise<(entry: LogEntry) => boolean> {
-  const isWanted = input.flags.events
-    ? (await import('../tools/read/wal-view/member-survey.js')).isClusterEvent
-    : () => true;
-  const last = lastOf(input);
-  if (last === undefined) return isWanted;
-  const found = new FoundEntries(last);
-  await reader.entries((entry) => {
-    if (isWanted(entry) && isOfType(decodeEntryContent(entry))) found.add(entry);
-  }, range);
-  return found.choice().isWanted;
-}
-
-/**
- * Works out what became of each request, for `--outcomes`. That depends on the entries before the
- * first one that is shown, so the log is opened a second time, with all of its files.
- */
-async function outcomesOf(choice: LogChoice, display: LogDisplay): Promise<LogOutcomes> {
-  const { path, walDirectory } = choice;
-  const log = await display.open([path], walDirectory ?? '');
-  try {
-    return await display.outcomesOf(log);
-  } finally {
-    await log.close();
-  }
-}
-
-/**
- * @throws CommandFailure if `--stream-decoder` is used with a format that has no place for its
- *   output
- */
-async function dumpFormat(format: OutputFormat, flags: Input['flags']): Promise<DumpFormat> {
-  if (format === 'simple') return { asJson: false, entryText: entryLine, jsonText: undefined };
-  if (format === 'json') {
-    const entryText: EntryText = (entry, content) => entryJson(entry, content).toString();
-    return { asJson: true, entryText, jsonText: (json) => `${json}\n` };
-  }
-  if (flags['stream-decoder'] !== '') {
-    const text = `--stream-decoder cannot be used with -w ${format}`;
-    throw new CommandFailure(ExitCode.Error, text);
-  }
-  const decoding = await decodeOptions(flags);
-  return format === 'yaml'
-    ? {
-        asJson: false,
-        entryText: yamlEntryText(decoding),
-        jsonText: (json) => `${jsonDocument(json)}\n`,
-      }
-    : {
-        asJson: false,
-        entryText: kubernetesEntryText(decoding),
-        jsonText: () => '',
-      };
+function entryTypes(list: string): string[] {
+  return list === '' ? [] : list.split(',');
 }
 
 /** Turns `-start-index` into `--start-index`. Other words are returned unchanged. */

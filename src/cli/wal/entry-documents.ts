@@ -1,11 +1,10 @@
 import { readJson } from '../../base/json-value.js';
 import { toYaml } from '../../base/yaml.js';
-import type { EntryFields } from '../../protocol/proto/hot/entry.js';
 import { bytesOf, type DecodedMessage } from '../../protocol/proto/text/message-schema.js';
 import { type DecodeOptions, decodeValue } from '../../tools/decoding/decode-value.js';
 import { objectDocument } from '../../tools/decoding/object-document.js';
-import type { EntryContent } from '../../tools/wal/decode-entry.js';
 import { DEFAULT_BYTE_OPTIONS } from '../output/encoding-flags.js';
+import type { OutputFormat } from '../output/output-format.js';
 import { readableResult } from '../output/record-fields.js';
 import { shownKey } from '../output/shown-value.js';
 import { kubernetesDocument } from '../output/value-printers.js';
@@ -26,6 +25,13 @@ const ID_FIELDS = new Set(['ID', 'lease', 'member_ID']);
 /** Fields that hold a put, either as a standalone request or as an operation of a transaction. */
 const PUT_FIELDS = new Set(['put', 'request_put']);
 const INDENT = '    ';
+
+/** Returns the function that formats an entry for `-w`, or undefined for the default format. */
+export function documentText(format: OutputFormat, decoding: DecodeOptions): EntryText | undefined {
+  if (format === 'k8s') return kubernetesEntryText(decoding);
+  if (format === 'yaml') return yamlEntryText(decoding);
+  return format === 'json' ? (entry, content) => entryJson(entry, content).toString() : undefined;
+}
 
 /**
  * Returns a function that formats an entry as a YAML document with the same fields as `-w json`.
@@ -54,25 +60,26 @@ export function kubernetesEntryText(decoding: DecodeOptions): EntryText {
 }
 
 /**
- * Returns the row of an entry in which each Kubernetes value is replaced by its kind and size, and
- * the indented lines of these objects. Each of the lines begins with a line break.
+ * Returns a function that formats an entry as a row in which each Kubernetes value is replaced by
+ * its kind and size. The objects follow below the row, indented.
+ * @param isByRevision whether entries are selected by the revisions that they made
  */
-export function rowWithObjects(
-  entry: EntryFields,
-  content: EntryContent,
-  decoding: DecodeOptions,
-): { readonly row: string; readonly objects: string } {
-  if (content.kind !== 'request') return { row: entryRow(entry, content), objects: '' };
-  const documents: string[] = [];
-  const request = withPutValues(content.request, (key, value) => {
-    const decoded = decodeValue(key, value, decoding);
-    if (decoded === undefined) return value;
-    documents.push(objectDocument(decoded));
-    return Buffer.from(`<${decoded.kind || decoded.storage}, ${value.length} bytes>`);
-  });
-  const lines = documents.length === 0 ? [] : documents.join('---\n').slice(0, -1).split('\n');
-  const objects = lines.map((line) => `\n${INDENT}${line}`).join('');
-  return { row: entryRow(entry, { ...content, request }), objects };
+export function rowWithObjects(decoding: DecodeOptions, isByRevision: boolean): EntryText {
+  return (entry, content) => {
+    const revision = isByRevision ? entry.outcome?.revision : undefined;
+    const marks = revision === undefined ? marksText(entry) : `\trevision ${revision}`;
+    if (content.kind !== 'request') return `${entryRow(entry, content).trimStart()}${marks}`;
+    const documents: string[] = [];
+    const request = withPutValues(content.request, (key, value) => {
+      const decoded = decodeValue(key, value, decoding);
+      if (decoded === undefined) return value;
+      documents.push(objectDocument(decoded));
+      return Buffer.from(`<${decoded.kind || decoded.storage}, ${value.length} bytes>`);
+    });
+    const lines = documents.length === 0 ? [] : documents.join('---\n').slice(0, -1).split('\n');
+    const objects = lines.map((line) => `\n${INDENT}${line}`).join('');
+    return `${entryRow(entry, { ...content, request }).trimStart()}${marks}${objects}`;
+  };
 }
 
 /** Returns a copy of a request in which the value of each put has been passed through `replace`. */

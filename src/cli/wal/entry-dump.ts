@@ -1,9 +1,5 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
-import {
-  decodeEntryContent,
-  type EntryContent,
-  type EntryFilter,
-} from '../../tools/wal/decode-entry.js';
+import { decodeEntryContent, type EntryContent } from '../../tools/wal/decode-entry.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { entryJson, entryRow, marksText, type ShownEntry } from './entry-rows.js';
@@ -13,54 +9,40 @@ import { StreamDecoder } from './stream-decoder.js';
 /** Formats an entry, without a line break at the end. Returns undefined to leave the entry out. */
 export type EntryText = (entry: ShownEntry, content: EntryContent) => string | undefined;
 
-export interface EntryDumpOptions {
+interface EntryDumpOptions {
   readonly terminal: Terminal;
   readonly write: (content: string | Uint8Array) => Promise<void>;
   readonly asJson: boolean;
   /** Returns an entry as text without a line break at its end, or undefined to leave it out. */
   readonly entryText: (entry: ShownEntry, content: EntryContent) => Line | undefined;
-  readonly passes: EntryFilter;
-  /** Entries from this index on are left out. */
-  readonly endIndex: number;
-  /** The command line of the program that `--stream-decoder` names; empty if there is none. */
-  readonly decoder: string;
 }
 
 /**
- * Prints the log entries that pass a filter, for `dump-logs` and `wal follow`. If the user has
- * named a decoder program, each entry is sent to it, and its answer is printed with the entry.
+ * Prints whole entries, for `dump-logs` and `wal grep`. If the user has named a decoder program,
+ * each entry is sent to it, and its answer is printed with the entry.
  */
 export class EntryDump {
   readonly #options: EntryDumpOptions;
   readonly #lines: LineBatch;
-  readonly #decoder: StreamDecoder | undefined;
-  #count = 0;
+  #decoder: StreamDecoder | undefined;
 
   constructor(options: EntryDumpOptions) {
-    const { decoder, terminal, write } = options;
     this.#options = options;
-    this.#lines = new LineBatch(write);
-    this.#decoder = decoder === '' ? undefined : new StreamDecoder(decoder, terminal);
+    this.#lines = new LineBatch(options.write);
   }
 
-  /** Number of entries that passed the filter. */
-  get count(): number {
-    return this.#count;
+  /** @param command the command line of the program that `--stream-decoder` names */
+  startDecoder(command: string): void {
+    this.#decoder = new StreamDecoder(command, this.#options.terminal);
   }
 
   /**
-   * Prints an entry if it passes the filter. The caller must wait for the promise before the next
-   * call.
+   * Prints an entry. The caller must wait for the promise before the next call.
    * @throws CommandFailure if the decoder ended
    */
-  take(entry: ShownEntry): Promise<void> | undefined {
-    const { entryText, passes, endIndex } = this.#options;
-    if (entry.index >= endIndex) return undefined;
-    const content = decodeEntryContent(entry);
-    if (!passes(content)) return undefined;
-    this.#count += 1;
+  take(entry: ShownEntry, content: EntryContent): Promise<void> | undefined {
     if (this.#decoder !== undefined) return this.#takeDecoded(entry, this.#decoder);
-    const text = entryText(entry, content);
+    const text = this.#options.entryText(entry, content);
     return text === undefined ? undefined : this.#lines.add(text);
   }
 

@@ -1,7 +1,10 @@
-import type { LogOutline } from '../../storage/offline/log-outline.js';
+import type { DumpHeading } from '../../tools/read/wal-view/log-dump.js';
+import type { LogSearchResult } from '../../tools/replay/log-search.js';
 import type { LogSnapshot } from '../../tools/wal/open-log.js';
 import { JsonObject, jsonArray } from '../output/go-json.js';
 import { hexId } from '../output/go-text.js';
+import type { OutputFormat } from '../output/output-format.js';
+import { jsonDocument } from './entry-documents.js';
 import { ROW_HEADER } from './entry-rows.js';
 
 /*
@@ -9,32 +12,41 @@ import { ROW_HEADER } from './entry-rows.js';
  * as the first and the last object of `-w json`.
  */
 
-/** The data printed before the entries of a log. */
-export interface Heading {
-  /** The snapshot after which the dump starts, if there is one. */
-  readonly snapshot: LogSnapshot | undefined;
-  /** The index of the first entry, if the user specified it. */
-  readonly startIndex: number | undefined;
-  readonly outline: LogOutline;
-  /** Index of the first entry to show. */
-  readonly from: number;
-  /** Entries from this index on are left out. */
-  readonly endIndex: number;
-  readonly hasDecoder: boolean;
+/** Returns what is printed above the entries. */
+export function headingText(
+  heading: DumpHeading,
+  format: OutputFormat,
+  hasDecoder: boolean,
+): string {
+  return format === 'simple'
+    ? plainHeading(heading, hasDecoder)
+    : inFormat(logJson(heading), format);
 }
 
-/** Returns the lines above the entries. */
-export function logHeading({
-  snapshot,
-  startIndex,
-  outline,
-  from,
-  endIndex,
-  hasDecoder,
-}: Heading): string {
+/** Returns what is printed below the entries. */
+export function footerText(
+  { count, limits }: LogSearchResult,
+  format: OutputFormat,
+  types: string,
+): string {
+  if (format === 'simple') return `\nEntry types (${types}) count is : ${count}\n`;
+  const json = new JsonObject()
+    .requiredString('record', 'end')
+    .requiredString('entry_types', types)
+    .requiredNumber('count', count)
+    .boolean('incomplete', limits.faults.length > 0);
+  return inFormat(json.toString(), format);
+}
+
+/** Converts the heading or the footer to a format. `-w k8s` prints nothing but objects. */
+function inFormat(json: string, format: OutputFormat): string {
+  return format === 'k8s' ? '' : `${format === 'yaml' ? jsonDocument(json) : json}\n`;
+}
+
+function plainHeading(heading: DumpHeading, hasDecoder: boolean): string {
+  const { snapshot, startIndex, outline, entries, lastIndex } = heading;
   const { memberId, clusterId } = outline.identity;
   const { term, commit, vote } = outline.hardState;
-  const { entries, lastIndex } = shownEntries(outline, from, endIndex);
   const lines =
     startIndex === undefined
       ? ['Snapshot:', snapshotText(snapshot), 'Start dumping log entries from snapshot.']
@@ -51,13 +63,12 @@ export function logHeading({
 }
 
 /**
- * Returns the data of {@link logHeading} as a JSON object. Ids are hexadecimal, except in
+ * Returns the data of {@link plainHeading} as a JSON object. Ids are hexadecimal, except in
  * `conf_state`.
  */
-export function logJson({ snapshot, startIndex, outline, from, endIndex }: Heading): string {
+function logJson({ snapshot, startIndex, outline, entries, lastIndex }: DumpHeading): string {
   const { memberId, clusterId } = outline.identity;
   const { term, commit, vote } = outline.hardState;
-  const { entries, lastIndex } = shownEntries(outline, from, endIndex);
   const json = new JsonObject().requiredString('record', 'log');
   if (startIndex !== undefined) json.requiredNumber('start_index', startIndex);
   json.message('snapshot', snapshot, snapshotJson);
@@ -70,36 +81,6 @@ export function logJson({ snapshot, startIndex, outline, from, endIndex }: Headi
     .requiredNumber('entries', entries);
   if (entries > 0) json.requiredNumber('last_index', lastIndex);
   return json.boolean('torn', outline.torn !== undefined).toString();
-}
-
-/** Returns the lines below the entries. */
-export function footer(types: string, count: number): string {
-  return `\nEntry types (${types}) count is : ${count}\n`;
-}
-
-export function endJson(types: string, count: number, isIncomplete: boolean): string {
-  return new JsonObject()
-    .requiredString('record', 'end')
-    .requiredString('entry_types', types)
-    .requiredNumber('count', count)
-    .boolean('incomplete', isIncomplete)
-    .toString();
-}
-
-function shownEntries(
-  { runs }: LogOutline,
-  from: number,
-  endIndex: number,
-): { entries: number; lastIndex: number } {
-  const shown = { entries: 0, lastIndex: 0 };
-  for (const { firstIndex, lastIndex } of runs) {
-    const last = Math.min(lastIndex, endIndex - 1);
-    const count = last - Math.max(firstIndex, from) + 1;
-    if (count <= 0) continue;
-    shown.entries += count;
-    shown.lastIndex = last;
-  }
-  return shown;
 }
 
 function snapshotText(snapshot: LogSnapshot | undefined): string {

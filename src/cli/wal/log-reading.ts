@@ -29,24 +29,18 @@ export function logPaths(positionals: readonly string[], command: string): [stri
  * Opens a log, runs `work` with it, and closes it.
  * @throws CommandFailure for all errors of files
  */
-export async function withLog(
+export function withLog(
   terminal: Terminal,
   write: Write,
   paths: readonly [string, ...string[]],
   flags: FlagValues<typeof LOG_FLAGS> & Pick<LogReaderOptions, 'onRecord'>,
   work: (log: MemberLog, display: LogDisplay) => Promise<void>,
 ): Promise<void> {
+  const { 'wal-dir': walDirectory, onRecord } = flags;
   const display = new LogDisplay(terminal, write);
-  let log: MemberLog | undefined;
-  try {
-    log = await display.open(paths, flags['wal-dir'], flags.onRecord);
-    await work(log, display);
-  } catch (error) {
-    throw logFailure(error, flags['wal-dir'] || paths[0]);
-  } finally {
-    display.end();
-    await log?.close();
-  }
+  return display.during(walDirectory || paths[0], () =>
+    display.withLog(paths, walDirectory, (log) => work(log, display), onRecord),
+  );
 }
 
 /** Shows on stderr how reading a log goes, and keeps its progress bar out of the output. */
@@ -74,18 +68,35 @@ export class LogDisplay {
   };
 
   /**
-   * Opens a log, together with the member's database if that can be found.
+   * Runs work that reads the log at `path`, and erases the progress bar afterwards.
+   * @throws CommandFailure for all errors of files
+   */
+  async during<T>(path: string, work: () => Promise<T>): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      throw logFailure(error, path);
+    } finally {
+      this.end();
+    }
+  }
+
+  /**
+   * Opens a log for `work`, together with the member's database if that can be found.
    * @param walDirectory the value of `--wal-dir`; if it is set, `paths` is just the data directory
    */
-  async open(
+  async withLog<T>(
     paths: readonly string[],
     walDirectory: string,
+    work: (log: MemberLog) => Promise<T>,
     onRecord?: LogReaderOptions['onRecord'],
-  ): Promise<MemberLog> {
-    const options = { onProgress: this.onProgress, onRecord };
-    if (walDirectory === '') return MemberLog.open(nodeFs, paths, options);
-    if (paths.length > 1) throw badArguments('with --wal-dir, name only the data directory');
-    return MemberLog.open(nodeFs, walDirectory, { ...options, dataDirectory: paths[0] });
+  ): Promise<T> {
+    if (walDirectory !== '' && paths.length > 1)
+      throw badArguments('with --wal-dir, name only the data directory');
+    const dataDirectory = walDirectory === '' ? undefined : paths[0];
+    const options = { onProgress: this.onProgress, onRecord, dataDirectory };
+    const log = await MemberLog.open(nodeFs, walDirectory || paths, options);
+    return work(log).finally(() => log.close());
   }
 
   /**

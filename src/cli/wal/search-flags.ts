@@ -1,7 +1,12 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { prefixEnd } from '../../base/key-range.js';
-import { type EntrySearch, SEARCH_KINDS, UNABRIDGED_KINDS } from '../../tools/wal/entry-search.js';
+import {
+  type EntrySearch,
+  SEARCH_KINDS,
+  UNABRIDGED_KINDS,
+  unknownKind,
+} from '../../tools/wal/entry-search.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { type ChosenKeys, prefixFlag } from '../frame/args/grammar.js';
 
@@ -22,7 +27,7 @@ type Values = FlagValues<typeof SEARCH_FLAGS>;
 
 /**
  * Turns the flags, and the key that was given as an argument, into a search.
- * @throws CommandFailure
+ * @throws CommandFailure, ToolError
  */
 export function searchOf(flags: Values, { key, isPrefix }: ChosenKeys): EntrySearch {
   if (flags.key !== '' && key !== '') {
@@ -46,19 +51,11 @@ export function entryKindsOf(name: string): string[] {
   );
 }
 
-/** @throws CommandFailure */
+/** @throws ToolError */
 function kindsOf(name: string): string[] {
   const kinds = entryKindsOf(name);
   if (kinds.length > 0) return kinds;
   throw unknownKind(name);
-}
-
-export function unknownKind(
-  name: string,
-  options: { readonly hint?: string } = {},
-): CommandFailure {
-  const message = `unknown --kind ${name}; valid values: ${SEARCH_KINDS.join(', ')}`;
-  return new CommandFailure(ExitCode.BadArguments, message, options);
 }
 
 function keysOf({ key, prefix }: Values): EntrySearch['keys'] {

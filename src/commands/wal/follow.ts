@@ -8,14 +8,15 @@ import { keysAfterSource } from '../../cli/frame/args/grammar.js';
 import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
-import { EntryDump } from '../../cli/wal/entry-dump.js';
-import { entryJson } from '../../cli/wal/entry-rows.js';
+import { entryJson, type ShownEntry } from '../../cli/wal/entry-rows.js';
+import { LineBatch } from '../../cli/wal/line-batch.js';
 import { logFailure } from '../../cli/wal/log-failure.js';
 import { FROM_OR_INDEX_FLAG, sourceAndIndex } from '../../cli/wal/log-flags.js';
 import { SEARCH_FLAGS, searchOf } from '../../cli/wal/search-flags.js';
 import type { FollowedEntries } from '../../cli/wal/view/followed-entries.js';
 import { EVENTS_FLAG, showsSummary, VIEW_FLAGS } from '../../cli/wal/view-flags.js';
 import { findLog } from '../../storage/offline/find-log.js';
+import { decodeEntryContent } from '../../tools/wal/decode-entry.js';
 import { type EntrySearch, searchFilter } from '../../tools/wal/entry-search.js';
 import { damageText } from '../../tools/wal/log-limits.js';
 import { tailLog } from '../../tools/wal/tail-log.js';
@@ -60,43 +61,37 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
      */
     let isNew = index === undefined;
     let isDamaged = false;
-    const dump = new EntryDump({
-      terminal: this.terminal,
-      write: (content) => this.write(content),
-      asJson: true,
-      entryText: (entry, content) => {
-        const json = entryJson(entry, content);
-        if (isNew) json.requiredString('time', new Date(nodeClock.wallMillis()).toISOString());
-        return json.toString();
-      },
-      passes: searchFilter(search),
-      endIndex: Number.POSITIVE_INFINITY,
-      decoder: '',
-    });
+    const lines = new LineBatch((content) => this.write(content));
+    const isMatch = searchFilter(search);
+    const printJson = (entry: ShownEntry, millis?: number): Promise<void> | undefined => {
+      const content = decodeEntryContent(entry);
+      if (!isMatch(content)) return undefined;
+      const json = entryJson(entry, content);
+      if (millis !== undefined) json.requiredString('time', new Date(millis).toISOString());
+      return lines.add(json.toString());
+    };
     try {
       const signal = abortedBySignals();
       const summary = await this.#summary(input, path, search, index);
+      const print = summary?.take ?? printJson;
       await tailLog(nodeFs, (await findLog(nodeFs, path)).directory, {
         from: summary?.from ?? index,
         clock: nodeClock,
         signal,
-        take: (entry) =>
-          summary
-            ? summary.take(entry, isNew ? nodeClock.wallMillis() : undefined)
-            : dump.take(entry),
+        take: (entry) => print(entry, isNew ? nodeClock.wallMillis() : undefined),
         onDamage: (damage) => {
           isDamaged = true;
           this.terminal.error(`${damageText(damage)}\n`);
         },
         onPause: async (isAtEnd) => {
           isNew ||= isAtEnd;
-          await dump.end();
+          await lines.flush();
         },
       });
     } catch (error) {
       throw logFailure(error, path);
     } finally {
-      await dump.close();
+      await lines.flush();
     }
     if (isDamaged) throw incompleteLog();
   }

@@ -6,7 +6,6 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { type ChosenKeys, keysAfterSource } from '../../cli/frame/args/grammar.js';
 import {
   momentOf,
-  type Period,
   periodOf,
   requireAtMostOne,
   sinceFlag,
@@ -15,42 +14,19 @@ import {
 import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
-import type { OutputFormat } from '../../cli/output/output-format.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
-import {
-  kubernetesEntryText,
-  rowWithObjects,
-  yamlEntryText,
-} from '../../cli/wal/entry-documents.js';
-import type { EntryText } from '../../cli/wal/entry-dump.js';
-import { entryJson, marksText } from '../../cli/wal/entry-rows.js';
-import { LineBatch } from '../../cli/wal/line-batch.js';
+import { documentText, rowWithObjects } from '../../cli/wal/entry-documents.js';
+import { EntryDump } from '../../cli/wal/entry-dump.js';
 import { LOG_FLAGS } from '../../cli/wal/log-flags.js';
-import { type LogDisplay, logPaths, withLog } from '../../cli/wal/log-reading.js';
+import { logPaths, withLog } from '../../cli/wal/log-reading.js';
 import { chosenRevisions, REVISION_FLAGS } from '../../cli/wal/revision-range.js';
-import { entryKindsOf, SEARCH_FLAGS, searchOf, unknownKind } from '../../cli/wal/search-flags.js';
-import type { TableOptions } from '../../cli/wal/view/entry-table.js';
+import { entryKindsOf, SEARCH_FLAGS, searchOf } from '../../cli/wal/search-flags.js';
 import { printWal } from '../../cli/wal/view/print-entries.js';
 import { lastOf, showsSummary, VIEW_FLAGS } from '../../cli/wal/view-flags.js';
 import { OUTCOME_KINDS, type OutcomeKind } from '../../storage/offline/outcome-kinds.js';
-import type { ScannedRecord } from '../../storage/offline/scan-records.js';
-import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
-import {
-  type ObjectSelector,
-  type Selection,
-  SeveralRegistriesError,
-} from '../../tools/decoding/object-selector.js';
+import { SeveralRegistriesError } from '../../tools/decoding/object-selector.js';
 import { nothingSelected } from '../../tools/decoding/selection-matches.js';
-import { entriesOfPeriod } from '../../tools/read/log-period.js';
-import { selectorOfLog } from '../../tools/read/log-selection.js';
-import { MemberSurvey } from '../../tools/read/wal-view/member-survey.js';
-import { WalView } from '../../tools/read/wal-view/wal-view.js';
-import { type LogQuery, type LogSearchResult, searchLog } from '../../tools/replay/log-search.js';
-import { MatchSpan } from '../../tools/replay/outcomes/may-match.js';
-import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
-import { type EntrySearch, writeFilter } from '../../tools/wal/entry-search.js';
-import { FoundEntries } from '../../tools/wal/found-entries.js';
-import { withWrites } from '../../tools/wal/written-keys.js';
+import { type GrepRequest, LogGrep } from '../../tools/read/wal-view/log-grep.js';
 
 const FLAGS = {
   ...SEARCH_FLAGS,
@@ -83,23 +59,6 @@ const EXIT_NOTHING = 1;
 /** Exit code after an error, as for grep. */
 const EXIT_TROUBLE = 2;
 
-/**
- * What the command line asks for. Only once the log is open can the `selection` of Kubernetes
- * objects be turned into keys, and the `period` into indexes of entries.
- */
-interface GrepRequest extends Omit<LogQuery, 'span'> {
-  readonly selection: Selection | undefined;
-  readonly period: Period;
-  readonly format: OutputFormat;
-  readonly printsOnlyMatching: boolean;
-  readonly last: number | undefined;
-}
-
-/** What is needed to print one readable line for each entry. */
-interface Summary extends TableOptions {
-  readonly survey: MemberSurvey;
-}
-
 /** `wal grep`, which only etcdkit has: finds entries of a write-ahead log. */
 export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Finds the WAL entries that changed a key';
@@ -124,39 +83,43 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags } = input;
     const keys = keysAfterSource(input, flags.from);
-    const request = requestOf(input, keys, this.requireFormat());
+    const format = this.requireFormat();
+    const request = requestOf(input, keys);
+    const { terminal } = this;
     const write = (content: string | Uint8Array) => this.write(content);
     try {
       const paths = logPaths(await this.openMembers(keys.rest), 'wal grep');
-      const summary = this.#summary(input, request.format);
+      const grep = new LogGrep(request, showsSummary(input, format, terminal));
       const decoding = await decodeOptions(flags);
-      const span = new MatchSpan(request.search);
-      const onRecord = (record: ScannedRecord): void => {
-        span.onRecord(record);
-        summary?.survey.onRecord(record);
-      };
-      const reading = { ...flags, onRecord };
-      await withLog(this.terminal, write, paths, reading, (log, display) =>
-        grep(log, display, { ...request, span }, decoding, summary),
-      );
+      const entryText =
+        documentText(format, decoding) ?? rowWithObjects(decoding, request.revisions !== undefined);
+      const reading = { ...flags, onRecord: grep.onRecord };
+      await withLog(terminal, write, paths, reading, async (log, display) => {
+        const output = { terminal, write: display.write, listsFields: flags.fields };
+        const dump = new EntryDump({ ...output, asJson: format === 'json', entryText });
+        const { count, limits, objects } = await grep
+          .run(nodeFs, log, {
+            decoding,
+            findOutcomes: () => display.outcomesOf(log),
+            onNotice: (line) => display.tell(`${line}\n`),
+            onMatch: (entry, content) => dump.take(entry, content),
+            onSummary: (view, matches) => printWal(view, matches, output),
+          })
+          .finally(() => dump.close());
+        display.requireComplete(limits);
+        requireDecrypted(decoding);
+        if (count > 0) return;
+        const where = 'in the entries that were searched';
+        throw new NothingFound(EXIT_NOTHING, objects && nothingSelected(objects, where).message);
+      });
     } catch (error) {
       throw grepFailure(error);
     }
   }
-
-  #summary(input: ParsedArguments<typeof FLAGS>, format: OutputFormat): Summary | undefined {
-    const { terminal } = this;
-    if (!showsSummary(input, format, terminal)) return undefined;
-    return { terminal, listsFields: input.flags.fields, survey: new MemberSurvey() };
-  }
 }
 
 /** @throws CommandFailure if the flags are wrong */
-function requestOf(
-  { flags, given }: ParsedArguments<typeof FLAGS>,
-  keys: ChosenKeys,
-  format: OutputFormat,
-): GrepRequest {
+function requestOf({ flags, given }: ParsedArguments<typeof FLAGS>, keys: ChosenKeys): GrepRequest {
   // `--kind` takes kinds of entries, such as `put`, and kinds of Kubernetes objects, such as `pod`.
   // A word that can be both, such as `lease`, means entries.
   const isOfEntries = (word: string) => entryKindsOf(word).length > 0;
@@ -173,110 +136,9 @@ function requestOf(
     period: { since, until },
     outcomeKinds: flags.outcome.map(outcomeKindOf),
     range: { from: Number(flags['start-index']), to: Number(flags['end-index']) - 1 },
-    format,
-    printsOnlyMatching: flags['only-matching'],
+    onlyMatching: flags['only-matching'],
     last: lastOf({ flags, given }),
   };
-}
-
-/**
- * Searches an open log, and prints the entries that are found.
- * @throws CommandFailure if no entry is found, or if a part of the log cannot be read
- */
-async function grep(
-  log: MemberLog,
-  display: LogDisplay,
-  request: GrepRequest & Pick<LogQuery, 'span'>,
-  decoding: DecodeOptions,
-  summary: Summary | undefined,
-): Promise<void> {
-  const { selection, revisions, outcomeKinds, span } = request;
-  const objects = selection && (await selectedObjects(log, selection, decoding));
-  const search = { ...request.search, objects };
-  const wholeText = entryTextOf(request.format, decoding, revisions !== undefined);
-  const entryText = request.printsOnlyMatching ? onlyMatching(wholeText, search) : wholeText;
-  const range = await rangeInPeriod(log, display, request, decoding);
-  const query = { search, range, span, revisions, outcomeKinds };
-  const searching = { log, display, query, last: request.last };
-  const { count, limits } = await (summary
-    ? printSummary(searching, summary, decoding)
-    : printInFull(searching, entryText));
-  display.requireComplete(limits);
-  requireDecrypted(decoding);
-  if (count > 0) return;
-  const where = 'in the entries that were searched';
-  throw new NothingFound(EXIT_NOTHING, objects && nothingSelected(objects, where).message);
-}
-
-interface Searching extends Pick<GrepRequest, 'last'> {
-  readonly log: MemberLog;
-  readonly display: LogDisplay;
-  readonly query: LogQuery;
-}
-
-/** Searches without printing, because only the end shows which matches are the last ones. */
-async function findEntries({ log, query, last }: Searching) {
-  const found = new FoundEntries(last);
-  const result = await searchLog(log, query, {
-    findOutcomes: () => log.outcomes(),
-    onMatch: (entry) => void found.add(entry),
-  });
-  return { result, choice: found.choice() };
-}
-
-async function printSummary(
-  searching: Searching,
-  { survey, ...table }: Summary,
-  decoding: DecodeOptions,
-): Promise<LogSearchResult> {
-  const { log, display, query } = searching;
-  const { result, choice } = await findEntries(searching);
-  if (result.count === 0) return result;
-  const view = await WalView.of(nodeFs, { log, survey }, decoding);
-  const shown = { ...choice, withReplaced: true, isWantedWrite: writeFilter(query.search) };
-  await printWal(view, shown, { ...table, write: display.write });
-  return result;
-}
-
-async function printInFull(searching: Searching, entryText: EntryText): Promise<LogSearchResult> {
-  const { log, display, query, last } = searching;
-  const isWanted = last === undefined ? () => true : (await findEntries(searching)).choice.isWanted;
-  const lines = new LineBatch(display.write);
-  return searchLog(log, query, {
-    findOutcomes: () => display.outcomesOf(log),
-    onMatch: (entry, content) => {
-      const text = isWanted(entry) ? entryText(entry, content) : undefined;
-      return text === undefined ? undefined : lines.add(text);
-    },
-  }).finally(() => lines.flush());
-}
-
-/**
- * @throws CommandFailure if a kind of Kubernetes objects is unknown
- * @throws SeveralRegistriesError
- */
-async function selectedObjects(
-  log: MemberLog,
-  selection: Selection,
-  decoding: DecodeOptions,
-): Promise<ObjectSelector> {
-  const { selector, unknownKinds } = await selectorOfLog(log, selection, decoding);
-  if (unknownKinds.length === 0) return selector;
-  throw unknownKind(unknownKinds.join(), {
-    hint: 'this WAL has no Kubernetes objects of that kind either',
-  });
-}
-
-/** Narrows the indexes to search to those of `--since` and `--until`, if these are given. */
-async function rangeInPeriod(
-  log: MemberLog,
-  display: LogDisplay,
-  { range, period }: GrepRequest,
-  decoding: DecodeOptions,
-): Promise<LogQuery['range']> {
-  if (period.since === undefined && period.until === undefined) return range;
-  const onNotice = (line: string) => display.tell(`${line}\n`);
-  return entriesOfPeriod(log.reader, range, { ...period, decoding, onNotice });
 }
 
 class NothingFound extends CommandFailure {}
@@ -299,40 +161,4 @@ function outcomeKindOf(name: string): OutcomeKind {
   const kind = OUTCOME_KINDS.find((each) => each === name.replace(/[_ ]/, '-'));
   if (kind !== undefined) return kind;
   throw badArguments(`unknown --outcome ${name}; valid values: ${OUTCOME_KINDS.join(', ')}`);
-}
-
-/**
- * For `--only-matching`: wraps the function that formats an entry, so that it leaves out the
- * operations of a transaction that do not match.
- * @throws CommandFailure if the search names no key, value or object that an operation could match
- */
-function onlyMatching(text: EntryText, search: EntrySearch): EntryText {
-  const isWanted = writeFilter(search);
-  if (isWanted === undefined) {
-    throw badArguments('--only-matching needs --key, --prefix, --value or Kubernetes objects');
-  }
-  return (entry, content) => {
-    if (content.kind !== 'request') return text(entry, content);
-    return text(entry, { ...content, request: withWrites(content.request, isWanted) });
-  };
-}
-
-/**
- * Returns the function that formats an entry for `-w`.
- * @param isByRevision whether entries are selected by the revisions that they made
- */
-function entryTextOf(
-  format: OutputFormat,
-  decoding: DecodeOptions,
-  isByRevision: boolean,
-): EntryText {
-  if (format === 'k8s') return kubernetesEntryText(decoding);
-  if (format === 'yaml') return yamlEntryText(decoding);
-  if (format === 'json') return (entry, content) => entryJson(entry, content).toString();
-  return (entry, content) => {
-    const { row, objects } = rowWithObjects(entry, content, decoding);
-    const revision = isByRevision ? entry.outcome?.revision : undefined;
-    const marks = revision === undefined ? marksText(entry) : `\trevision ${revision}`;
-    return `${row.trimStart()}${marks}${objects}`;
-  };
 }

@@ -12,7 +12,7 @@ interface Indexes {
   readonly to: number;
 }
 
-interface PeriodOptions {
+export interface PeriodOptions {
   readonly since: Moment | undefined;
   readonly until: Moment | undefined;
   readonly decoding: DecodeOptions;
@@ -32,6 +32,7 @@ export async function entriesOfPeriod(
   { from, to }: Indexes,
   { since, until, decoding, onNotice }: PeriodOptions,
 ): Promise<Indexes> {
+  if (since === undefined && until === undefined) return { from, to };
   const chronology = await chronologyOfEntries(reader, decoding);
   const chooser = new RevisionChooser('the log', chronology, 0, 'log position');
   const [start, end] = [since, until].map((moment) => moment && chooser.around(moment));

@@ -1,3 +1,4 @@
+import { ToolError } from '../../base/tool-error.js';
 import {
   bytesOf,
   type DecodedMessage,
@@ -32,6 +33,11 @@ export const SEARCH_KINDS: readonly string[] = [
   MEMBER_CHANGE,
   ...UNABRIDGED_KINDS,
 ];
+
+export function unknownKind(name: string, hint?: string): ToolError {
+  const message = `unknown --kind ${name}; valid values: ${SEARCH_KINDS.join(', ')}`;
+  return new ToolError('invalid-argument', message, { hint });
+}
 
 /** Returns the one of {@link SEARCH_KINDS} by which an entry is found and counted. */
 export function entryKindOf(content: EntryContent): string {

@@ -1,10 +1,9 @@
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import type { DecodeOptions } from '../../../tools/decoding/decode-value.js';
-import { type EntryChoice, WalView } from '../../../tools/read/wal-view/wal-view.js';
-import type { MemberPlace } from '../../../tools/replay/examination/member-files.js';
+import type { DumpChoice } from '../../../tools/read/wal-view/log-dump.js';
+import { summarizeLog } from '../../../tools/read/wal-view/log-summary.js';
+import { WalView } from '../../../tools/read/wal-view/wal-view.js';
 import { compareWals } from '../../../tools/wal/divergence.js';
-import { FoundEntries } from '../../../tools/wal/found-entries.js';
-import { limitsOfDump } from '../../../tools/wal/log-limits.js';
 import type { LogDisplay } from '../log-reading.js';
 import { type ComparedMember, divergenceJson, printDivergence } from './print-divergence.js';
 import { type PrintOptions, printWal } from './print-entries.js';
@@ -12,51 +11,18 @@ import { printLeaders } from './print-leaders.js';
 
 /* What `dump-logs` shows to a person: one member's entries, or the differences between members. */
 
-export interface SummaryOptions extends Omit<PrintOptions, 'write'> {
+export interface SummaryOptions extends PrintOptions {
   readonly display: LogDisplay;
   readonly decoding: DecodeOptions;
 }
 
-export interface DumpChoice extends Pick<EntryChoice, 'isWanted'> {
-  readonly from: number;
-  /** Undefined for the end of the WAL. */
-  readonly to: number | undefined;
-  readonly last: number | undefined;
-}
-
 /** @throws CommandFailure if some of the chosen entries cannot be read */
-export async function dumpSummary(
-  place: MemberPlace,
-  choice: DumpChoice,
-  options: SummaryOptions,
-): Promise<void> {
-  const { display } = options;
-  const { last, isWanted, to = Number.POSITIVE_INFINITY } = choice;
-  // With `--last 0` the header is all that is asked for, so it describes the whole WAL.
-  const isTail = isWanted === undefined && choice.to === undefined && last !== 0;
-  const view = await openView(place, options, isTail ? last : undefined);
-  try {
-    const { log, entries } = view.parts;
-    let shown: EntryChoice = { ...choice, withReplaced: true };
-    let { from } = choice;
-    if (last !== undefined) {
-      const found = new FoundEntries(last);
-      await entries.entries(
-        (entry) => (isWanted?.(entry) === false ? undefined : found.add(entry)),
-        shown,
-      );
-      shown = { ...shown, ...found.choice() };
-      if (isTail)
-        from = Math.max(from, Math.min(shown.from ?? 0, entries.outline.lastIndex - last + 1));
-    }
-    await printWal(view, shown, { ...options, write: display.write });
-    const { faults, notes } = log.limits({ from, to });
-    const purged =
-      isTail && last !== undefined ? [] : limitsOfDump(log.reader, { from, to }).faults;
-    display.requireComplete({ notes, faults: [...new Set([...purged, ...faults])] });
-  } finally {
-    await view.close();
-  }
+export async function dumpSummary(choice: DumpChoice, options: SummaryOptions): Promise<void> {
+  const { display, decoding } = options;
+  const reading = { decoding, onProgress: display.onProgress };
+  display.requireComplete(
+    await summarizeLog(nodeFs, choice, reading, (view, shown) => printWal(view, shown, options)),
+  );
 }
 
 /** @throws CommandFailure if a WAL is damaged */
@@ -69,16 +35,16 @@ export async function dumpMembers(
   }: { readonly asJson: boolean; readonly showsEvents: boolean; readonly count: number },
   options: SummaryOptions,
 ): Promise<void> {
-  const { display } = options;
+  const { display, decoding } = options;
+  const reading = { decoding, onProgress: display.onProgress };
   const members: ComparedMember[] = [];
   try {
     for (const path of paths)
-      members.push({ path, view: await openView({ dataDirectory: path }, options) });
+      members.push({ path, view: await WalView.open(nodeFs, path, reading) });
     const ranges = await compareWals(members.map(({ view }) => view.parts.entries));
-    const printing = { ...options, write: display.write };
-    if (showsEvents) await printLeaders(members, ranges, asJson, printing);
+    if (showsEvents) await printLeaders(members, ranges, asJson, options);
     else if (asJson) await display.write(divergenceJson(members, ranges));
-    else await printDivergence(members, ranges, count, printing);
+    else await printDivergence(members, ranges, count, options);
     const limits = (kind: 'faults' | 'notes'): string[] =>
       members.flatMap(({ path, view }) =>
         view.parts.log.limits()[kind].map((text) => `${path}: ${text}`),
@@ -87,15 +53,4 @@ export async function dumpMembers(
   } finally {
     for (const { view } of members) await view.close();
   }
-}
-
-function openView(
-  { dataDirectory, walDirectory }: MemberPlace,
-  { display, decoding }: SummaryOptions,
-  last?: number,
-): Promise<WalView> {
-  const options = { decoding, last, onProgress: display.onProgress };
-  return walDirectory
-    ? WalView.open(nodeFs, walDirectory, { ...options, dataDirectory })
-    : WalView.open(nodeFs, dataDirectory, options);
 }

@@ -46,7 +46,7 @@ export interface EntryChoice extends EntryRange {
   readonly isWantedWrite?: ((write: WrittenKeys) => boolean) | undefined;
 }
 
-interface OpenOptions extends MemberLogOptions {
+export interface OpenOptions extends MemberLogOptions {
   readonly decoding: DecodeOptions;
   /** If set, only this many entries at the end will be asked for, so old files are not read. */
   readonly last?: number | undefined;
