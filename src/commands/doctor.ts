@@ -1,9 +1,7 @@
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { coloursFor } from '../base/platform/colours.js';
-import { contextBackups } from '../cli/doctor/context-backups.js';
 import { connectionOptions, withDoctorConnection } from '../cli/doctor/doctor-connection.js';
 import {
-  endpointsOf,
   logsAmong,
   readDirectories,
   readStart,
@@ -21,9 +19,8 @@ import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { fillLines } from '../cli/frame/catalog/wrap.js';
 import { memberPlaces, WAL_DIRS_FLAG } from '../cli/salvage/member-places.js';
 import { argumentsOf, COPY_NOTE, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
-import { examine } from '../tools/doctor/collect/examine.js';
-import type { Facts } from '../tools/doctor/facts.js';
-import { withHistory } from '../tools/doctor/prometheus/history.js';
+import { endpointsOf } from '../tools/doctor/collect/choose-endpoints.js';
+import { type Examination, runExamination } from '../tools/doctor/examination/run-examination.js';
 import { bundleJson, reportJson, reportText } from '../tools/doctor/report.js';
 import { diagnose } from '../tools/doctor/rules/diagnose.js';
 import { notesOf } from '../tools/doctor/rules/notes.js';
@@ -90,24 +87,20 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
       start.settings,
       (sessionInput, work) => this.withSession(work, sessionInput),
       async (connection) => {
-        const options = connectionOptions(connection, flags['metrics-urls'], terminal);
-        const endpoints = await endpointsOf(
-          targets,
-          connection.session.endpoints,
-          start,
-          options.access,
-        );
+        const { session } = connection;
+        const options = connectionOptions(connection, {
+          hasLogin: session.flags.user !== '' || session.flags['auth-jwt-token'] !== '',
+          metricsUrls: flags['metrics-urls'],
+          environment: terminal.environment,
+        });
+        const endpoints = await endpointsOf(targets, session.endpoints, start, options.access);
         // Files alone may be of any cluster, whatever context the environment names.
         const usesContext = endpoints.length > 0 || flags.prometheus !== '';
-        const context = usesContext ? connection.session.context : undefined;
+        const context = usesContext ? session.context : undefined;
         const prometheus = await prometheusSource(this.parsedArguments, context, period, terminal);
         const directories = await readDirectories(start, endpoints.length > 0, terminal, format);
-        const present = await examine({ ...start, endpoints, directories, ...options });
-        const facts = await withHistory(present, prometheus);
-        if (start.refusal && !facts.history && !facts.servers.some(({ status }) => status))
-          throw start.refusal;
-        const { notes, resets } = await contextBackups(connection.session, facts);
-        await this.#report({ ...facts, period, resets }, notes, flags);
+        const subjects = { ...start, endpoints, directories, past: { prometheus }, period };
+        await this.#report(await runExamination({ ...subjects, ...options }), flags);
       },
     );
   }
@@ -117,8 +110,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
    * cause of trouble, so the command fails if there is any.
    */
   async #report(
-    facts: Facts,
-    backupNotes: readonly string[],
+    { facts, backupNotes }: Examination,
     flags: FlagValues<typeof FLAGS>,
   ): Promise<void> {
     if (flags.bundle !== '') {

@@ -1,15 +1,12 @@
 import { once } from 'node:events';
-import { join, resolve } from 'node:path';
 import { argumentBytes } from '../base/argument-bytes.js';
 import { keyText } from '../base/bytes.js';
 import { errorMessage } from '../base/errors.js';
 import { valueFlag } from '../base/flags/declaration.js';
 import { prefixRange } from '../base/key-range.js';
-import { nodeFs } from '../base/platform/files/node-fs.js';
 import { isLatest } from '../base/recovery-target.js';
-import { shownText } from '../base/shown-key.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
-import { contextBackups } from '../cli/doctor/context-backups.js';
+import { connectionOptions } from '../cli/doctor/doctor-connection.js';
 import { START_FLAGS } from '../cli/doctor/doctor-inputs.js';
 import { prometheusFlags } from '../cli/doctor/prometheus-flags.js';
 import { prometheusSource } from '../cli/doctor/prometheus-source.js';
@@ -22,30 +19,31 @@ import { CONNECTION_FLAGS } from '../cli/frame/catalog/global-flags.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { callFailure, type Session } from '../cli/frame/connection/session.js';
 import { abortedBySignals } from '../cli/frame/terminal/interruption.js';
-import { type Progress, withProgress } from '../cli/reading.js';
+import { withProgress } from '../cli/reading.js';
 import { connectedRequest } from '../cli/sources/open-keys.js';
 import { chosenState, FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
-import { healthOfFacts, healthOfFile, joinedHealth } from '../cli/ui/health.js';
-import type { Health, Overview } from '../cli/ui/page/api.js';
+import { healthOfFacts, healthOfSource } from '../cli/ui/health.js';
+import { type NamedSources, namedSources, takeBackCommands } from '../cli/ui/named-sources.js';
+import type { Health } from '../cli/ui/page/api.js';
 import { type PageServer, servePage } from '../cli/ui/page-server.js';
 import { failureOf, ReadProgress, routesOf, routesOfLogs } from '../cli/ui/routes.js';
-import { type Past, readShownLogs, type ShownLogs, withPast } from '../cli/ui/server-logs.js';
 import { ShownSource } from '../cli/ui/shown-source.js';
-import { fromFile, inCluster, type TakeBackCommands } from '../cli/ui/take-back.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
-import { connectionFlags } from '../cli/write/undo-command.js';
-import { GrpcCode, isEtcdError, RpcError } from '../protocol/proto/errors.js';
-import { examine } from '../tools/doctor/collect/examine.js';
-import { examineDirectory } from '../tools/doctor/collect/examine-directory.js';
+import { isUnanswered } from '../client/unanswered.js';
+import { isEtcdError, RpcError } from '../protocol/proto/errors.js';
+import { examineSource, kindOf } from '../tools/doctor/examination/examine-source.js';
+import {
+  type Past,
+  readShownLogs,
+  requirePast,
+  type ShownLogs,
+  withPast,
+} from '../tools/doctor/examination/past.js';
 import type { TimeRange } from '../tools/doctor/slowness-facts.js';
-import { isJoined } from '../tools/sources/abilities.js';
-import { contextNameIn } from '../tools/sources/endpoint-text.js';
 import { type Source, withSource } from '../tools/sources/open/open-source.js';
-import type { KeySource } from '../tools/sources/source.js';
 
 const MAX_PORT = 65_535n;
-const UNANSWERED: readonly number[] = [GrpcCode.DeadlineExceeded, GrpcCode.Unavailable];
 
 const FLAGS = {
   port: valueFlag('uint', '0', 'port on 127.0.0.1 to listen on (default: a free one)'),
@@ -61,18 +59,18 @@ const FLAGS = {
   ...LOG_FLAGS,
 };
 
-/**
- * Flags whose values are paths. The command lines that the page offers for taking changes back
- * repeat these flags, so that they read the same files as this command.
- */
-const FILE_FLAGS = [
-  'wal-dir',
-  'identity',
-  'passphrase-file',
-  'encryption-provider-config',
-] as const;
-
 type Input = ParsedArguments<typeof FLAGS>;
+
+/** What the page shows, and where it comes from. */
+interface Shown extends NamedSources {
+  readonly opened: Source;
+  /** The warnings and notes that were printed while the source was opened. */
+  readonly notices: readonly string[];
+  readonly key: string;
+  /** The fragment of the URL, which chooses the first view. */
+  readonly view: string;
+  readonly past: Past;
+}
 
 /** `ui`, which only etcdkit has: serves a read-only page for a browser. */
 export default class Ui extends SourceCommand<typeof FLAGS> {
@@ -139,54 +137,19 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       readsChanges: isLatest({ ...state, timeline: undefined }),
       onNotice,
     };
-    // The private methods below get the names of all sources as `positionals`, whether the user
-    // gave them as an argument or with `--from`. If one of them is a cluster, it comes first.
-    const positionals = request ? [String(request.location), ...(request.others ?? [])] : [];
+    const locations = request ? [String(request.location), ...(request.others ?? [])] : [];
     await this.withSession(async (own) => {
-      const [first = ''] = positionals;
-      const session = contextNameIn(first) === undefined ? own : await own.at(first);
-      // If the source is `context:NAME`, the command lines on the page name that context, in place
-      // of the connection flags that this command was given.
-      const named =
-        session === own
-          ? {}
-          : {
-              positionals: positionals.with(0, session.endpoints.join()),
-              given: new Set(
-                [...input.given, 'context'].filter(
-                  (name) => !CONNECTION_FLAGS.some((each) => each === name),
-                ),
-              ),
-            };
-      const past = await pastOf(session);
+      const named = await namedSources(own, locations, input.given);
+      const past = await pastOf(named.session);
       await withSource(await connectedRequest(this.readerOf(own), asked), (opened) =>
-        this.#serve({ ...input, positionals, ...named }, session, opened, {
-          notices,
-          key,
-          view,
-          past,
-        }),
+        this.#serve(input, { ...named, opened, notices, key, view, past }),
       );
     });
   }
 
-  async #serve(
-    input: Input,
-    session: Session,
-    opened: Source,
-    {
-      notices,
-      key,
-      view,
-      past,
-    }: {
-      readonly notices: readonly string[];
-      readonly key: string;
-      readonly view: string;
-      readonly past: Past;
-    },
-  ) {
-    const { flags, positionals } = input;
+  async #serve({ flags }: Input, shown: Shown): Promise<void> {
+    const { session, locations, given, opened, notices, key, view, past } = shown;
+    const { environment } = this.terminal;
     const prefix = argumentBytes(key);
     const progress = new ReadProgress();
     const keys = await this.reading('opening', () =>
@@ -199,25 +162,31 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       decoding: await decodeOptions(flags),
     });
     const kind = await kindOf(opened, keys);
-    const endpoints = kind === 'cluster' ? (positionals[0]?.split(',') ?? session.endpoints) : [];
+    const endpoints = kind === 'cluster' ? (locations[0]?.split(',') ?? session.endpoints) : [];
     await source
       .revisions()
       .catch((error: unknown) => this.#requireMember(session, endpoints, error));
     const describe = (error: unknown) => failureOf(opened.named(error), session);
-    const routes = routesOf({
-      source,
-      opened,
-      kind,
-      notices,
-      progress,
-      takeBack: await this.#takeBack(input, session, kind, () => {
-        const timeline = opened.backup?.timeline;
-        return timeline === undefined ? source.timelineFlags : [`--timeline=${timeline}`];
-      }),
-      examine: () =>
-        this.#examine(input, session, { kind, opened, endpoints, past }, progress.update),
-      failureOf: describe,
-    });
+    const timelineFlags = (): readonly string[] => {
+      const timeline = opened.backup?.timeline;
+      return timeline === undefined ? source.timelineFlags : [`--timeline=${timeline}`];
+    };
+    const takeBack = takeBackCommands(shown, kind, { flags, environment, timelineFlags });
+    const examine = async (): Promise<Health> => {
+      // The clients of one examination are closed after it.
+      const own = session.another();
+      const examination = await examineSource(opened, kind, {
+        ...connectionOptions({ session: own, flagNames: given, guesses: [] }, { environment }),
+        endpoints,
+        past,
+        isPastNamed: past.logs !== undefined || flags.prometheus !== '',
+        walDirectory: flags['wal-dir'],
+        onProgress: progress.update,
+      }).finally(() => own.close());
+      return healthOfSource(examination);
+    };
+    const parts = { source, opened, kind, notices, progress, takeBack, examine };
+    const routes = routesOf({ ...parts, failureOf: describe });
     const server = await servePage({ port: Number(flags.port), routes, failureOf: describe });
     await this.#serveUntilInterrupted(server, view, keys.name);
   }
@@ -236,9 +205,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
 
   /** Serves a page that has only the view Health. */
   async #servePast({ flags }: Input, past: Past): Promise<void> {
-    const first = await withPast(past);
-    if (!first.logs?.length && !first.history && !first.savedMetrics)
-      throw new CommandFailure(ExitCode.Error, first.omissions.map(shownText).join('\n'));
+    const first = await requirePast(past);
     // The page's first request need not wait for the same queries again.
     const unshown = past.prometheus ? [first] : [];
     const name = [...flags.log, past.prometheus?.url ?? []].flat().join(', ');
@@ -274,99 +241,9 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       const hint = '--prefix names the keys that this user may read';
       throw new CommandFailure(ExitCode.Error, callFailure(error).message, { hint });
     }
-    if (!(error instanceof RpcError && UNANSWERED.includes(error.code))) throw error;
+    if (!(error instanceof RpcError && isUnanswered(error))) throw error;
     const client = await session.client(endpoints);
     await client.maintenance.status(session.deadline()).catch(() => Promise.reject(error));
     this.terminal.error(`Warning: the keys cannot be read now: ${callFailure(error).message}\n`);
   }
-
-  /**
-   * Returns the builder of the command lines on the page, with the connection and the sources of
-   * this command.
-   */
-  async #takeBack(
-    { flags, given, positionals }: Input,
-    session: Session,
-    kind: Overview['kind'],
-    timelineFlags: () => readonly string[],
-  ): Promise<TakeBackCommands> {
-    const files = FILE_FLAGS.filter((flag) => given.has(flag)).flatMap((flag) =>
-      [flags[flag]].flat().map((path) => `--${flag}=${resolve(path)}`),
-    );
-    const isCluster = kind === 'cluster';
-    const [name] = positionals;
-    const sources = positionals
-      .slice(isCluster ? 1 : 0)
-      .map((each) => `--from=${each.includes('://') ? each : resolve(each)}`);
-    const endpoints = isCluster && name !== undefined ? name : String(session.values.endpoints);
-    // If this command got its endpoints from ETCDCTL_ENDPOINTS, the command lines on the page must
-    // still name them, because they may be pasted into a shell without that variable. They cannot
-    // use `--endpoints`, which is refused in a shell that has the variable. So they begin with `env
-    // ETCDCTL_ENDPOINTS=…`, which works in both shells.
-    const hasVariable = Boolean(this.terminal.environment.ETCDCTL_ENDPOINTS);
-    const named = new Set(
-      isCluster && name !== undefined && !hasVariable ? [...given, 'endpoints'] : given,
-    );
-    const target = {
-      program: [...(hasVariable ? ['env', `ETCDCTL_ENDPOINTS=${endpoints}`] : []), 'etcdkit'],
-      connection: connectionFlags({ flags: { ...session.values, endpoints }, given: named }),
-      timelineFlags,
-    };
-    return (isCluster ? inCluster : fromFile)(target, [...sources, ...files]);
-  }
-
-  /** Runs the checks of the view Health. */
-  async #examine(
-    { flags, given }: Input,
-    session: Session,
-    { kind, opened, endpoints, past }: Examined,
-    onProgress: Progress,
-  ): Promise<Health> {
-    const path = kind === 'cluster' ? undefined : await opened.path();
-    if (path !== undefined && kind !== 'directory') {
-      const ofFile = await healthOfFile(path, onProgress);
-      if (past.logs === undefined && flags.prometheus === '') return ofFile;
-      return joinedHealth(ofFile, healthOfFacts(await withPast(past)));
-    }
-    const place = { dataDirectory: path ?? '', walDirectory: flags['wal-dir'] };
-    const directories =
-      path === undefined ? [] : [await examineDirectory(nodeFs, place, onProgress)];
-    const others = new Set([...given].filter((name) => name !== 'endpoints'));
-    // The clients of one examination are closed after it.
-    const own = session.another();
-    try {
-      const facts = await examine({
-        endpoints,
-        directories,
-        connectionFlags: connectionFlags({ flags: session.values, given: others }),
-        access: {
-          connect: (endpoint) => own.client([endpoint]),
-          callOptions: () => own.deadline(),
-          connectMillis: Math.max(own.flags['dial-timeout'], own.flags['command-timeout']),
-          tls: own.tls,
-          environment: this.terminal.environment,
-        },
-      });
-      const { notes: backups, resets } = await contextBackups(session, facts);
-      const health = healthOfFacts({ ...(await withPast(past, facts)), resets });
-      return backups.length === 0 ? health : { ...health, backups };
-    } finally {
-      own.close();
-    }
-  }
-}
-
-interface Examined {
-  readonly past: Past;
-  readonly kind: Overview['kind'];
-  readonly opened: Source;
-  readonly endpoints: readonly string[];
-}
-
-async function kindOf(opened: Source, keys: KeySource): Promise<Overview['kind']> {
-  if (keys.kind === 'cluster') return 'cluster';
-  if (opened.backup?.manifest !== undefined || isJoined(keys)) return 'backup';
-  const path = await opened.path();
-  const isDirectory = (await nodeFs.stat(path))?.isDirectory === true;
-  return isDirectory && (await nodeFs.stat(join(path, 'member'))) ? 'directory' : 'file';
 }

@@ -4,7 +4,8 @@
  * the certificates from a member's settings.
  */
 
-import type { ExamineOptions } from '../../tools/doctor/collect/examine.js';
+import type { ClusterAccess } from '../../tools/doctor/collect/examined-server.js';
+import type { ExaminationOptions } from '../../tools/doctor/examination/run-examination.js';
 import {
   type GuessedEndpoint,
   guessedEndpoints,
@@ -12,7 +13,6 @@ import {
 } from '../../tools/doctor/own-connection.js';
 import type { SettingsFacts } from '../../tools/doctor/start-facts.js';
 import type { Session } from '../frame/connection/session.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import { connectionFlags } from '../write/undo-command.js';
 
 /** The flags that take the connection from the manifest of a static pod. */
@@ -83,17 +83,19 @@ export async function withDoctorConnection<Input extends CommandLine>(
 
 /**
  * Returns the options with which the examination, and the commands in its advice, reach members.
+ * The backups are those that the session's context names.
  */
 export function connectionOptions(
   { session, flagNames, guesses }: DoctorConnection,
-  metricsUrls: readonly string[],
-  { environment }: Terminal,
-): Pick<ExamineOptions, 'connectionFlags' | 'access' | 'guesses'> {
+  access: Pick<ClusterAccess, 'environment' | 'hasLogin' | 'metricsUrls'>,
+): Pick<ExaminationOptions, 'connectionFlags' | 'access' | 'guesses' | 'backups'> {
+  const backups = session.context?.backups;
   // Each command in the advice gets its own `--endpoints`, with the members that answer.
   const given = new Set([...flagNames].filter((name) => name !== 'endpoints'));
   return {
     connectionFlags: connectionFlags({ flags: session.values, given }),
     guesses,
+    backups: typeof backups === 'object' ? backups : [],
     access: {
       connect: (endpoint) => session.client([endpoint]),
       callOptions: () => session.deadline(),
@@ -101,9 +103,7 @@ export function connectionOptions(
       // earlier on a server that they can use.
       connectMillis: Math.max(session.flags['dial-timeout'], session.flags['command-timeout']),
       tls: session.tls,
-      hasLogin: session.flags.user !== '' || session.flags['auth-jwt-token'] !== '',
-      metricsUrls,
-      environment,
+      ...access,
     },
   };
 }

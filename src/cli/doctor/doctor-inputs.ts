@@ -7,15 +7,13 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { argumentKind } from '../../tools/doctor/collect/argument-kind.js';
-import { endpointsOfLogs } from '../../tools/doctor/collect/endpoints-of-logs.js';
+import type { Targets } from '../../tools/doctor/collect/choose-endpoints.js';
 import {
   examineDirectories,
   requireDataDirectory,
 } from '../../tools/doctor/collect/examine-directory.js';
 import { type ExaminedStart, examineStart } from '../../tools/doctor/collect/examine-start.js';
-import type { ClusterAccess } from '../../tools/doctor/collect/examined-server.js';
 import type { DirectoryFacts } from '../../tools/doctor/facts.js';
-import { DEFAULT_ENDPOINT, isOutOfReach } from '../../tools/doctor/own-connection.js';
 import type { TimeRange } from '../../tools/doctor/slowness-facts.js';
 import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
@@ -64,21 +62,6 @@ interface LogArguments {
 /** The flags that name a cluster, or a member of one. */
 const CLUSTER_FLAGS = ['context', 'endpoints', 'kubeadm', 'static-pod'];
 
-/** What the arguments and flags of `doctor` ask it to examine. */
-interface Targets {
-  /** The arguments that are endpoints. */
-  readonly endpoints: readonly string[];
-  /** The other arguments, which should be data directories. */
-  readonly paths: readonly string[];
-  /**
-   * Whether the endpoints of the connection flags are examined too. `doctor DATA_DIR` alone must
-   * not ask whatever happens to run at the default endpoint.
-   */
-  readonly usesSessionEndpoints: boolean;
-  /** Whether the command line names logs or metrics, and perhaps settings, but no cluster or directory. */
-  readonly hasOnlyLogs: boolean;
-}
-
 /** Returns the arguments that may have server logs. */
 export async function logsAmong(
   names: readonly string[],
@@ -113,24 +96,6 @@ export async function targetsOf({
     !namesCluster &&
     !given.has('discovery-srv');
   return { endpoints, paths, usesSessionEndpoints, hasOnlyLogs };
-}
-
-/** Returns the endpoints to examine. @param ofSession those of flags, variables or the default */
-export async function endpointsOf(
-  targets: Targets,
-  ofSession: readonly string[],
-  { logs, settings, omissions }: ExaminedStart,
-  access: ClusterAccess,
-): Promise<readonly string[]> {
-  // A pod's address is silent outside of its cluster, which says nothing about the member.
-  const reliesOnLogs = settings.every((each) => logs?.length && isOutOfReach(each));
-  if (!targets.hasOnlyLogs || !reliesOnLogs)
-    return [...targets.endpoints, ...(targets.usesSessionEndpoints ? ofSession : [])];
-  if (logs === undefined) return [];
-  const isDefault =
-    (settings.length > 0 || ofSession.join() === DEFAULT_ENDPOINT) &&
-    !access.environment.ETCDCTL_ENDPOINTS;
-  return endpointsOfLogs({ endpoints: ofSession, isDefault }, logs, access, omissions);
 }
 
 /**

@@ -1,13 +1,12 @@
-import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { FileExamination } from '../../tools/doctor/examination/examine-source.js';
+import type { Examination } from '../../tools/doctor/examination/run-examination.js';
 import type { Facts, MemberFacts } from '../../tools/doctor/facts.js';
 import { isDown } from '../../tools/doctor/member-state.js';
 import { reportText } from '../../tools/doctor/report.js';
 import { diagnose } from '../../tools/doctor/rules/diagnose.js';
 import { summaryOf } from '../../tools/doctor/slowness/summary.js';
-import { DatabaseNotFoundError, databasePath } from '../../tools/files/database/database.js';
-import { examineDatabase } from '../../tools/replay/examination/examine-database.js';
+import type { ExaminedDatabase } from '../../tools/replay/examination/examine-database.js';
 import { hexId } from '../output/go-text.js';
-import type { Progress } from '../reading.js';
 import { incidentsForPage, slowRequestsForPage } from './incidents.js';
 import type { Health, Member } from './page/api.js';
 
@@ -45,8 +44,15 @@ export function healthOfFacts(facts: Facts): Health {
   };
 }
 
-/** Returns the health of a database file, with what server logs add to it. */
-export function joinedHealth(ofFile: Health, ofLogs: Health): Health {
+/** Returns the health of what the page shows, with what server logs and metrics add to it. */
+export function healthOfSource(examination: Examination | FileExamination): Health {
+  if ('facts' in examination) {
+    const { facts, backupNotes } = examination;
+    return { ...healthOfFacts(facts), ...(backupNotes.length > 0 && { backups: backupNotes }) };
+  }
+  const ofFile = healthOfFile(examination.database);
+  if (examination.pastFacts === undefined) return ofFile;
+  const ofLogs = healthOfFacts(examination.pastFacts);
   return {
     ...ofLogs,
     members: ofFile.members,
@@ -70,19 +76,16 @@ function memberOf(facts: Facts, member: MemberFacts): Member {
   return { ...shown, state, isTroubled: false };
 }
 
-/** Checks a database file, and returns the members that it lists. */
-export async function healthOfFile(path: string, onProgress: Progress): Promise<Health> {
-  const file = await databasePath(nodeFs, path).catch((error: unknown) => {
-    if (!(error instanceof DatabaseNotFoundError)) throw error;
-  });
-  if (file === undefined) {
+/** Returns the faults of a database file, and the members that it lists. */
+function healthOfFile(database: ExaminedDatabase | undefined): Health {
+  if (database === undefined) {
     return {
       members: [],
       findings: [],
       notes: ['There is no database. etcdkit wal verify checks a WAL.'],
     };
   }
-  const { fault, cluster } = await examineDatabase(nodeFs, file, onProgress);
+  const { fault, cluster } = database;
   const findings = [
     ...(fault === undefined
       ? []

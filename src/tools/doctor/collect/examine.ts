@@ -1,5 +1,5 @@
 /**
- * Collects the complete facts for the doctor's rules; `doctor` and the health view of `ui` call it.
+ * Collects the facts about the present for the doctor's rules.
  * Settings, the log of messages (`--log`) and data directories have been examined before. This file
  * adds what needs the network: the members, their ports, stuck Kubernetes namespaces, and the
  * largest key ranges.

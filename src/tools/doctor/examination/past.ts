@@ -1,12 +1,10 @@
-import { nodeClock } from '../../base/platform/time/node-clock.js';
-import {
-  type ExaminedLogs,
-  examineLogs,
-  type LogInputs,
-} from '../../tools/doctor/collect/examine-logs.js';
-import { Omissions } from '../../tools/doctor/collect/omissions.js';
-import type { Facts } from '../../tools/doctor/facts.js';
-import { type PrometheusSource, withHistory } from '../../tools/doctor/prometheus/history.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { shownText } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { type ExaminedLogs, examineLogs, type LogInputs } from '../collect/examine-logs.js';
+import { Omissions } from '../collect/omissions.js';
+import type { Facts } from '../facts.js';
+import { type PrometheusSource, withHistory } from '../prometheus/history.js';
 
 /** The server logs of `ui --log`. They are read once, since one of them may be a pipe. */
 export interface ShownLogs extends ExaminedLogs {
@@ -23,15 +21,25 @@ export async function readShownLogs(inputs: LogInputs): Promise<ShownLogs> {
   };
 }
 
-/** What the view Health knows of the past. Prometheus is asked anew for each examination. */
+/** What an examination knows of the past. Prometheus is asked anew each time. */
 export interface Past {
-  readonly logs: ShownLogs | undefined;
+  readonly logs?: ShownLogs | undefined;
   readonly prometheus: PrometheusSource | undefined;
 }
 
 /** Adds the past to the facts of an examination or, without those, to empty ones. */
 export function withPast({ logs, prometheus }: Past, present = noFacts()): Promise<Facts> {
   return withHistory(logs === undefined ? present : withLogs(logs, present), prometheus);
+}
+
+/**
+ * Examines the past alone, without a cluster or its files.
+ * @throws ToolError if neither the server logs nor Prometheus have anything about etcd
+ */
+export async function requirePast(past: Past): Promise<Facts> {
+  const facts = await withPast(past);
+  if (facts.logs?.length || facts.history || facts.savedMetrics) return facts;
+  throw new ToolError('failed', facts.omissions.map(shownText).join('\n'));
 }
 
 export function withLogs(
