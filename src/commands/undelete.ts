@@ -19,7 +19,7 @@ import {
   undeleteRange,
 } from '../cli/write/undelete-arguments.js';
 import { writeTarget } from '../cli/write/write-target.js';
-import { withOtherBackupHint } from '../tools/backup/restore/recovered-snapshot.js';
+import { withOtherBackupHint } from '../tools/backup/backup-error.js';
 import { isJoined } from '../tools/sources/abilities.js';
 import { NoChangeError } from '../tools/sources/gaps.js';
 import { abandonedTimelines } from '../tools/sources/open/stored-history.js';

@@ -7,13 +7,14 @@ import { runOnSchedule, Schedule } from '../../base/platform/time/schedule.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import type { BackgroundJob } from '../../member/background-job.js';
 import type { LocalMember } from '../../member/local-member.js';
-import type { BackupConfig } from '../../tools/backup/making/due-backup.js';
 import {
+  type BackupConfig,
   type BackupReport,
   checkBackupConfig,
   makeDueBackup,
+  type ReportGauges,
+  reportGauges,
 } from '../../tools/backup/making/due-backup.js';
-import { OutcomeGauges } from '../../tools/backup/metrics/backup-metrics.js';
 import { backUpOnThread } from './backup-thread.js';
 import { memberSnapshot, sourceFacts } from './member-source.js';
 
@@ -36,16 +37,12 @@ export interface LeaderBackupsOptions {
 export class LeaderBackups {
   readonly #options: LeaderBackupsOptions;
   readonly #schedule: Schedule;
-  readonly #gauges: Readonly<Record<'backup' | 'drill', OutcomeGauges>>;
+  readonly #gauges: ReportGauges;
 
   private constructor(options: LeaderBackupsOptions, schedule: Schedule) {
     this.#options = options;
     this.#schedule = schedule;
-    const { registry } = options;
-    this.#gauges = {
-      backup: new OutcomeGauges(registry, 'backup'),
-      drill: new OutcomeGauges(registry, 'drill'),
-    };
+    this.#gauges = reportGauges(options.registry);
   }
 
   /** @throws Error if a setting is wrong */

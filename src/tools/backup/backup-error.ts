@@ -9,7 +9,7 @@ import { UnpackRefusal } from '../archives/refusal.js';
 import { BackupKeyError } from '../encryption/encryption-keys.js';
 import { DatabaseNotFoundError } from '../files/database/database.js';
 import { SnapshotSaveError } from '../files/snapshots/snapshot-save.js';
-import { StoreError, StoreLocationError } from '../stores/store.js';
+import { isFileRefusal, StoreError, StoreLocationError } from '../stores/store.js';
 
 /**
  * Turns the known errors of stores, encryption keys, files and databases into a {@link ToolError},
@@ -42,4 +42,20 @@ export function backupError(error: unknown): unknown {
 
 function failure(kind: ToolErrorKind, message: string, cause: unknown): ToolError {
   return new ToolError(kind, message, { cause });
+}
+
+/**
+ * Whether a restore has failed because one file is damaged or refused, so that another backup may
+ * still work.
+ */
+export function isLostFile(error: unknown): error is Error {
+  const cause = error instanceof ToolError ? error.cause : error;
+  return cause instanceof BackupDamage || isFileRefusal(cause);
+}
+
+/** Points to the other backups if the read of a history has failed because of one file. */
+export function withOtherBackupHint(error: unknown): unknown {
+  if (!(error instanceof ToolError) || !isLostFile(error) || error.hint !== undefined) return error;
+  const hint = '"etcdkit backup list" shows the other backups, and --from STORE/NAME reads one';
+  return new ToolError(error.kind, error.message, { cause: error.cause, hint });
 }

@@ -1,4 +1,5 @@
 import { errorMessage } from '../../../base/errors.js';
+import type { MetricRegistry } from '../../../base/metrics/registry.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { readPipe } from '../../../base/platform/files/pipes.js';
 import { nodeEnvironment } from '../../../base/platform/process/node-environment.js';
@@ -8,7 +9,7 @@ import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { openStore } from '../../stores/open-store.js';
 import { StoreError } from '../../stores/store.js';
 import { doubtText } from '../doubt.js';
-import { lastDrill, type Outcome } from '../metrics/backup-metrics.js';
+import { lastDrill, type Outcome, OutcomeGauges } from '../metrics/backup-metrics.js';
 import { parseRetention } from '../retention/policy.js';
 import { type BackupEvent, makeBackup } from './make-backup.js';
 
@@ -46,6 +47,16 @@ export type BackupReport =
   | { readonly kind: 'doubtful'; readonly reason: string }
   | { readonly kind: 'warning'; readonly warning: string }
   | { readonly kind: 'backup' | 'drill'; readonly outcome: Outcome };
+
+/** The gauges for each kind of report that has an outcome. */
+export type ReportGauges = Readonly<Record<'backup' | 'drill', OutcomeGauges>>;
+
+export function reportGauges(registry: MetricRegistry): ReportGauges {
+  return {
+    backup: new OutcomeGauges(registry, 'backup'),
+    drill: new OutcomeGauges(registry, 'drill'),
+  };
+}
 
 /** @throws Error if the retention or the location is invalid */
 export async function checkBackupConfig(config: BackupConfig): Promise<void> {

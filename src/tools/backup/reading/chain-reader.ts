@@ -10,9 +10,9 @@ import {
 import { ToolError } from '../../../base/tool-error.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { CountedChanges, RevisionSpan, SourceChange } from '../../files/keys/changes.js';
+import { isLostFile } from '../backup-error.js';
 import { isDoubtful } from '../doubt.js';
 import { logPositionOf, type Manifest } from '../manifest.js';
-import { isLostFile } from '../restore/restore-advice.js';
 import { type Chain, chainOf, completeMillis } from '../segments/chain.js';
 import { SegmentDamage } from '../segments/continuation.js';
 import { UNKNOWN_TTL_SECONDS } from '../segments/lease-rows.js';

@@ -14,6 +14,7 @@ import { manifestFile } from '../../stores/file-names.js';
 import { locationIn } from '../../stores/locations.js';
 import { openStore } from '../../stores/open-store.js';
 import type { BackupStore } from '../../stores/store.js';
+import { isLostFile } from '../backup-error.js';
 import { withoutDoubtful } from '../doubt.js';
 import { KeyTrial } from '../encryption/key-ids.js';
 import { type Inventory, readInventory } from '../inventory.js';
@@ -35,7 +36,6 @@ import {
   choiceWarnings,
   hasOtherMembers,
   hasOtherUsers,
-  isLostFile,
   requireNoLaterChanges,
   requireOneCluster,
   wantsEndOfStore,
@@ -240,13 +240,6 @@ async function unpackAny(
     }
   }
   throw failures[0];
-}
-
-/** Like {@link withAdvice}, for a read of a history, which may have needed any of its backups. */
-export function withOtherBackupHint(error: unknown): unknown {
-  if (!(error instanceof ToolError) || !isLostFile(error) || error.hint !== undefined) return error;
-  const hint = '"etcdkit backup list" shows the other backups, and --from STORE/NAME reads one';
-  return new ToolError(error.kind, error.message, { cause: error.cause, hint });
 }
 
 /**

@@ -2,9 +2,9 @@ import { isoText } from '../../../base/period.js';
 import { isLatest, type RecoveryTarget } from '../../../base/recovery-target.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { BackupDamage } from '../../archives/damage.js';
 import { BackupKeyError } from '../../encryption/encryption-keys.js';
-import { type BackupStore, isFileRefusal } from '../../stores/store.js';
+import type { BackupStore } from '../../stores/store.js';
+import { isLostFile } from '../backup-error.js';
 import { doubtText, isDoubtful } from '../doubt.js';
 import type { KeyTrial } from '../encryption/key-ids.js';
 import { clockWarning, type Inventory, laterOrphan, lostEndWarning } from '../inventory.js';
@@ -167,15 +167,6 @@ export async function withKeyAdvice(
       : []),
   ].join('\n');
   return new ToolError(error.kind, error.message, { cause: error.cause, hint });
-}
-
-/**
- * Whether a restore has failed because one file is damaged or refused, so that another backup may
- * still work.
- */
-export function isLostFile(error: unknown): error is Error {
-  const cause = error instanceof ToolError ? error.cause : error;
-  return cause instanceof BackupDamage || isFileRefusal(cause);
 }
 
 /**
