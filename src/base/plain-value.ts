@@ -84,3 +84,12 @@ export function* plainJsonParts(value: PlainValue): Generator<string> {
   }
   yield isList ? ']' : '}';
 }
+
+/** Returns undefined if a text is not JSON. */
+export function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

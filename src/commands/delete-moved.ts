@@ -34,13 +34,15 @@ export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
       const { call, status } = await standbyClient(session);
       const { keys } = await call(FOLLOW_METHODS.deleteAtSource, { dryRun: true });
       if (!asJson)
-        terminal.out(`The source still has ${keysText(keys)}: ${standbySourceText(status)}\n`);
+        terminal.out(
+          `The source still has ${counted(keys, 'key')}: ${standbySourceText(status)}\n`,
+        );
       const isWanted =
         !input.flags['dry-run'] &&
         (input.flags.yes || (!asJson && (await agrees(terminal, 'Delete them there?'))));
       const deleted = isWanted ? await this.#deleteAll(call) : 0;
       if (asJson) terminal.out(`${JSON.stringify({ keys, deleted })}\n`);
-      else if (isWanted) terminal.out(`Deleted ${keysText(deleted)} at the source.\n`);
+      else if (isWanted) terminal.out(`Deleted ${counted(deleted, 'key')} at the source.\n`);
       else if (!input.flags['dry-run']) terminal.out('Nothing was changed. --yes deletes them.\n');
     });
   }
@@ -54,13 +56,9 @@ export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
       return deleted;
     } catch (error) {
       this.terminal.error(
-        `Stopped after at least ${keysText(deleted)}. The command can be repeated.\n`,
+        `Stopped after at least ${counted(deleted, 'key')}. The command can be repeated.\n`,
       );
       throw error;
     }
   }
-}
-
-function keysText(count: number): string {
-  return counted(count, 'key');
 }

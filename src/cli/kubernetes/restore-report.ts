@@ -1,4 +1,5 @@
 import { counted } from '../../base/counted.js';
+import { addTo } from '../../base/maps.js';
 import type { PlainObject } from '../../base/plain-value.js';
 import { shownText } from '../../base/shown-key.js';
 import {
@@ -7,7 +8,6 @@ import {
   type Finding,
   type RestorePlan,
 } from '../../tools/kubernetes/objects/object-restore-plan.js';
-import { addTo } from '../../tools/kubernetes/objects/object-set.js';
 import type { RestoreResult } from '../../tools/kubernetes/objects/object-writer.js';
 import { unmetDependencies } from '../../tools/kubernetes/objects/restore-objects.js';
 import {

@@ -7,14 +7,6 @@
 import { goJson } from '../../base/go-json.js';
 import { mapped } from './output.js';
 
-/**
- * Encodes a string like Go's encoding/json, which also escapes `<`, `>`, `&` and the Unicode line
- * separators.
- */
-export function jsonString(text: string): string {
-  return goJson(text);
-}
-
 export function jsonBytes(bytes: Buffer): string {
   return `"${bytes.toString('base64')}"`;
 }
@@ -47,7 +39,7 @@ export function* jsonParts(json: Json): Generator<string> {
   if (json instanceof JsonObject) {
     yield '{';
     for (const [name, value] of json.members) {
-      yield `${separator}${jsonString(name)}:`;
+      yield `${separator}${goJson(name)}:`;
       yield* jsonParts(value);
       separator = ',';
     }
@@ -103,7 +95,7 @@ export class JsonObject {
   }
 
   requiredString(name: string, value: string): this {
-    return this.raw(name, jsonString(value));
+    return this.raw(name, goJson(value));
   }
 
   bytes(name: string, value: Buffer): this {
@@ -111,7 +103,7 @@ export class JsonObject {
   }
 
   strings(name: string, values: readonly string[]): this {
-    return this.list(name, values, jsonString);
+    return this.list(name, values, goJson);
   }
 
   list<Item>(name: string, items: readonly Item[], write: (item: Item) => Json): this {
@@ -130,7 +122,7 @@ export class JsonObject {
   toString(): string {
     const members = this.members.map(
       ([name, json]) =>
-        `${jsonString(name)}:${typeof json === 'string' ? json : [...jsonParts(json)].join('')}`,
+        `${goJson(name)}:${typeof json === 'string' ? json : [...jsonParts(json)].join('')}`,
     );
     return `{${members.join(',')}}`;
   }

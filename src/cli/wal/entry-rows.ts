@@ -1,4 +1,5 @@
 import { quoteGo } from '../../base/go-format.js';
+import { parseJson } from '../../base/plain-value.js';
 import type { Outcome } from '../../member/replay/outcomes/outcome.js';
 import type { EntryFields } from '../../protocol/proto/hot/entry.js';
 import {
@@ -8,8 +9,7 @@ import {
   numberOf,
 } from '../../protocol/proto/text/message-schema.js';
 import { CONF_CHANGE } from '../../protocol/proto/text/request-schemas.js';
-import type { EntryContent } from '../../tools/wal/decode-entry.js';
-import { decodeEntryContent } from '../../tools/wal/decode-entry.js';
+import { decodeEntryContent, type EntryContent } from '../../tools/wal/decode-entry.js';
 import { v2WriteOf } from '../../tools/wal/v2-requests.js';
 import { JsonObject, jsonBytes } from '../output/go-json.js';
 import type { Line } from './line-batch.js';
@@ -230,11 +230,6 @@ function addChange(
 function contextJson(context: Buffer): string | undefined {
   const text = context.toString().trim();
   if (!text.startsWith('{') || /[\r\n]/.test(text)) return undefined;
-  try {
-    JSON.parse(text);
-    return text;
-  } catch {
-    // The context is not JSON, so the caller shows the bytes.
-    return undefined;
-  }
+  // If the context is not JSON, the caller shows the bytes.
+  return parseJson(text) === undefined ? undefined : text;
 }

@@ -1,7 +1,8 @@
 import { counted } from '../../base/counted.js';
 import { humanizeBytes } from '../../base/go-format.js';
+import { goJson } from '../../base/go-json.js';
 import type { LogDamage, LogVerdict } from '../../tools/wal/verify-log.js';
-import { JsonObject, jsonString } from '../output/go-json.js';
+import { JsonObject } from '../output/go-json.js';
 
 /** Formats the result of `wal verify` as text. */
 export function logVerdictText(verdict: LogVerdict): string {
@@ -85,7 +86,7 @@ export function logVerdictJson(verdict: LogVerdict): string {
       new JsonObject()
         .requiredString('name', name)
         .requiredBoolean('recorded', isRecorded)
-        .message('fault', fault, jsonString)
+        .message('fault', fault, goJson)
         .toString(),
     )
     .strings('problems', verdict.problems)

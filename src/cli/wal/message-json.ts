@@ -1,11 +1,12 @@
 import { isUtf8 } from 'node:buffer';
+import { goJson } from '../../base/go-json.js';
 import {
   type DecodedMessage,
   type FieldSchema,
   type FieldValue,
   isZero,
 } from '../../protocol/proto/text/message-schema.js';
-import { JsonObject, jsonArray, jsonBytes, jsonString } from '../output/go-json.js';
+import { JsonObject, jsonArray, jsonBytes } from '../output/go-json.js';
 
 /** Fields that hold keys, which are usually readable text. */
 const KEY_FIELDS: ReadonlySet<string> = new Set(['key', 'range_end']);
@@ -41,12 +42,12 @@ function addField(json: JsonObject, field: FieldSchema, values: readonly FieldVa
 
 function valueJson({ name, type }: FieldSchema, value: FieldValue): string {
   if (Buffer.isBuffer(value)) {
-    if (SECRET_FIELDS.has(name)) return jsonString(REMOVED);
-    return type === 'bytes' ? jsonBytes(value) : jsonString(value.toString());
+    if (SECRET_FIELDS.has(name)) return goJson(REMOVED);
+    return type === 'bytes' ? jsonBytes(value) : goJson(value.toString());
   }
   if (typeof value === 'object') return messageJson(value);
   const word = Array.isArray(type) ? type[Number(value)] : undefined;
-  return word === undefined ? String(value) : jsonString(word);
+  return word === undefined ? String(value) : goJson(word);
 }
 
 /** Adds `<name>_text` if the bytes are text without control characters. */

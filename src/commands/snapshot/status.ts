@@ -1,8 +1,9 @@
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
+import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { fileFailure } from '../../cli/file-failure.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
@@ -41,11 +42,10 @@ keys, its size, and its storage version.`;
 
   protected override async execute(input: ParsedArguments<typeof SOURCE_FLAGS>): Promise<void> {
     const { flags } = input;
-    const positionals = argumentsOf(input);
-    const [name] = positionals;
-    if (name === undefined || positionals.length !== 1) {
-      throw badArguments('snapshot status requires exactly one argument');
-    }
+    const name = singleArgument(
+      argumentsOf(input),
+      'snapshot status requires exactly one argument',
+    );
     await this.print(async (printer) => {
       const { format } = printer;
       const source = namedSource(name, {

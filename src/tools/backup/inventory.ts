@@ -1,3 +1,4 @@
+import { groupedBy } from '../../base/maps.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { BackupStore, StoredFile } from '../stores/store.js';
 import { isInFuture } from './backup-order.js';
@@ -206,11 +207,5 @@ export function clockWarning({ chains, nowMillis }: Inventory): string | undefin
 export function byBackup<T extends { readonly backup: string }>(
   items: readonly T[],
 ): Map<string, T[]> {
-  const groups = new Map<string, T[]>();
-  for (const item of items) {
-    const group = groups.get(item.backup);
-    if (group === undefined) groups.set(item.backup, [item]);
-    else group.push(item);
-  }
-  return groups;
+  return groupedBy(items, ({ backup }) => backup);
 }

@@ -1,4 +1,5 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { sharedPrefixLength } from '../../base/key-coverage.js';
 import { FROM_KEY } from '../../base/key-range.js';
 import { boundsOf, type RangeBounds } from '../../base/range-bounds.js';
 import { type CountingSource, isCounting, isJoined } from './abilities.js';
@@ -88,7 +89,7 @@ class Walk {
     const { keysOnly, skip } = this.#request;
     const { end } = bounds;
     /** The length of the prefix that both bounds, and so all keys between them, have in common. */
-    const level = commonLength(bounds.start, end ?? '');
+    const level = sharedPrefixLength(bounds.start, end ?? '');
     let [{ start }, count] = [bounds, 0];
     for (;;) {
       const request = { keysOnly, revision: this.#revision, limit: this.#limit };
@@ -120,7 +121,7 @@ class Walk {
       // `cut` is a prefix of the page's last key: one byte more than all keys of the page share, or
       // the skipped directory. If many keys are left, the remaining ones with that prefix are read
       // first, and then the narrow ranges that follow them.
-      const path = directory ?? last.slice(0, commonLength(first, last) + 1);
+      const path = directory ?? last.slice(0, sharedPrefixLength(first, last) + 1);
       const cut = path.slice(0, level + MAX_CUT_BYTES);
       const cutEnd = endOf(cut);
       if (left <= Math.max(UNCUT_KEYS, 4 * this.#limit) || !isBefore(cutEnd, end)) continue;
@@ -215,10 +216,4 @@ function endOf(prefix: KeyText): KeyText | undefined {
 
 function rangeOf(start: KeyText, end: KeyText | undefined): SourceRange {
   return { key: keyBytes(start), rangeEnd: keyBytes(end ?? FROM_KEY) };
-}
-
-function commonLength(one: KeyText, other: KeyText): number {
-  let at = 0;
-  while (at < one.length && one[at] === other[at]) at++;
-  return at;
 }

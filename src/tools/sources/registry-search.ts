@@ -1,4 +1,5 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { sharedPrefixLength } from '../../base/key-coverage.js';
 import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
 import { isCounting, sourceAt } from './abilities.js';
 import { type KeySource, prefixRange } from './source.js';
@@ -101,7 +102,6 @@ class Directories {
 
 /** Returns how two keys of a directory both begin; nothing if they share only the directory. */
 function sharedStart(one: KeyText, other: KeyText, parent: KeyText): KeyText {
-  let length = 0;
-  while (length < one.length && one[length] === other[length]) length++;
+  const length = sharedPrefixLength(one, other);
   return length > parent.length ? one.slice(0, length) : '';
 }

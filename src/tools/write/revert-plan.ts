@@ -1,5 +1,6 @@
 import { keyBytes, keyText } from '../../base/bytes.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
+import { addTo } from '../../base/maps.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
@@ -11,7 +12,7 @@ import {
   planRestore,
   type RestorePlan,
 } from '../kubernetes/objects/object-restore-plan.js';
-import { addTo, ObjectSet } from '../kubernetes/objects/object-set.js';
+import { ObjectSet } from '../kubernetes/objects/object-set.js';
 import { withStatusOf } from '../kubernetes/objects/object-update.js';
 import { pastObjectsOfRange } from '../kubernetes/objects/past-objects.js';
 import { Registry } from '../kubernetes/objects/registry.js';

@@ -1,4 +1,5 @@
 import { quoteGo } from '../../../base/go-format.js';
+import { parseJson } from '../../../base/plain-value.js';
 import type { Change } from '../../../client/seen-history.js';
 import { MirrorError } from './errors.js';
 import { POSITION_STATES, type Position } from './position.js';
@@ -41,7 +42,7 @@ export function encodeCheckpoint(settings: Settings, position: Position, writer:
 
 /** @throws MirrorError if the value is no checkpoint, or that of a mirror with other settings */
 export function decodeCheckpoint(settings: Settings, key: Buffer, value: Buffer): Position {
-  const fields = fieldsOf(parse(value));
+  const fields = fieldsOf(parseJson(value.toString()));
   const position = positionOf(fields);
   const { prefix, dest_prefix: destinationPrefix, with_leases: withLeases } = fields;
   if (
@@ -89,15 +90,6 @@ function changeOf({ key, revision, checksum }: Fields): Change | undefined {
   if (typeof key !== 'string' || !isCount(revision)) return undefined;
   if (checksum !== undefined && typeof checksum !== 'number') return undefined;
   return { key: fromBase64(key), revision, checksum };
-}
-
-/** Returns undefined if the value is not JSON. */
-function parse(value: Buffer): unknown {
-  try {
-    return JSON.parse(value.toString());
-  } catch {
-    return undefined;
-  }
 }
 
 function fieldsOf(value: unknown): Fields {

@@ -3,7 +3,12 @@
  * POST requests below /v3/.
  */
 
-import { isPlainObject, type PlainObject, type PlainValue } from '../../../base/plain-value.js';
+import {
+  isPlainObject,
+  type PlainObject,
+  type PlainValue,
+  parseJson,
+} from '../../../base/plain-value.js';
 import { etcdErrorByMessage, GrpcCode, RpcError } from '../../../protocol/proto/errors.js';
 import { type Area, isInconclusive, isRefusal, NotCheckable } from '../check.js';
 import { expectEqual, expectThat } from '../expect.js';
@@ -69,12 +74,8 @@ async function post(
 }
 
 function jsonObject(line: string): PlainObject | undefined {
-  try {
-    const value: PlainValue = JSON.parse(line);
-    return isPlainObject(value) ? value : undefined;
-  } catch {
-    return undefined;
-  }
+  const value = parseJson(line) as PlainValue | undefined;
+  return isPlainObject(value) ? value : undefined;
 }
 
 /** Returns the value at a path in nested objects and lists: `at(message, 'kvs', 0, 'value')`. */

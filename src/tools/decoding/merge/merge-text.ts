@@ -3,6 +3,7 @@ import {
   isPlainObject,
   isSameValue,
   type PlainValue,
+  parseJson,
 } from '../../../base/plain-value.js';
 import { valueAt } from '../object-fields.js';
 import { mergeLines } from './merge-lines.js';
@@ -303,10 +304,5 @@ function columnOf(text: string, at: number): number {
 }
 
 function isJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
+  return parseJson(text) !== undefined;
 }

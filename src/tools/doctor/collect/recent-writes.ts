@@ -3,6 +3,7 @@
  * ones, so it also works when a full database refuses writes.
  */
 
+import { groupedBy } from '../../../base/maps.js';
 import { plainText, shownKey } from '../../../base/shown-key.js';
 import { type ChangeSummary, describeChange } from '../../read/describe-change.js';
 import type { ClusterSource } from '../../sources/cluster-source.js';
@@ -46,7 +47,8 @@ export async function recentWrites(
   const isHot = (ofKey: readonly SourceChange[]): boolean =>
     ofKey.length >= HOT.writes &&
     (ofKey.length >= HOT.share * revisions || bytesOf(ofKey) >= HOT.share * bytes);
-  const hotKeys = [...byKey(sample.changes)]
+  const byKey = groupedBy(sample.changes, ({ keyValue }) => keyValue.key.toString('latin1'));
+  const hotKeys = [...byKey]
     .filter(([, ofKey]) => isHot(ofKey))
     .sort(([, a], [, b]) => bytesOf(b) - bytesOf(a))
     .slice(0, MAX_HOT_KEYS)
@@ -91,17 +93,6 @@ async function readSample(source: ChangeSource): Promise<Sample> {
 
 function bytesOf(changes: readonly SourceChange[]): number {
   return changes.reduce((sum, { keyValue: { key, value } }) => sum + key.length + value.length, 0);
-}
-
-function byKey(changes: readonly SourceChange[]): Map<string, SourceChange[]> {
-  const groups = new Map<string, SourceChange[]>();
-  for (const change of changes) {
-    const name = change.keyValue.key.toString('latin1');
-    const group = groups.get(name) ?? [];
-    group.push(change);
-    groups.set(name, group);
-  }
-  return groups;
 }
 
 /**

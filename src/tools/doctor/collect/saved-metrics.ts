@@ -1,9 +1,9 @@
 /** Joins saved pages of `/metrics` by member. */
 
 import { basename } from 'node:path';
+import { groupedBy } from '../../../base/maps.js';
 import { ESSENTIAL_READINGS, READINGS } from '../series/readings.js';
-import type { MemberSeries } from '../series/series.js';
-import { readingsOf } from '../series/series.js';
+import { type MemberSeries, readingsOf } from '../series/series.js';
 import type { Omissions } from './omissions.js';
 
 /** @param areAll whether the pages are all that is examined */
@@ -12,12 +12,8 @@ export function savedMetricsOf(
   areAll: boolean,
   omissions: Omissions,
 ): MemberSeries[] {
-  const groups = new Map<string | MemberSeries, MemberSeries[]>();
-  for (const page of pages) {
-    // Nothing says that two pages without an id are of one member, even in one file.
-    const key = page.memberId ?? page;
-    groups.set(key, [...(groups.get(key) ?? []), page]);
-  }
+  // Nothing says that two pages without an id are of one member, even in one file.
+  const groups = groupedBy(pages, (page) => page.memberId ?? page);
   const members = [...groups.values()].map(joined);
   const [files, paths] = [
     members.map(({ name }) => basename(name)),

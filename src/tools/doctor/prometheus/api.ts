@@ -1,6 +1,7 @@
 /** Asks Prometheus' HTTP API. No text that leaves this file has a credential. */
 
 import { errorMessage } from '../../../base/errors.js';
+import { parseJson } from '../../../base/plain-value.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { Environment } from '../../../client/proxy.js';
@@ -11,7 +12,6 @@ import {
 } from '../../../client/transport/http-transport.js';
 import { shortened } from '../collect/log/trouble.js';
 import { withoutSecrets } from '../collect/settings/secrets.js';
-import { parseJson } from '../server-log/json-fields.js';
 import type { Labels } from './selector.js';
 
 /** A series of 10,000 points has 0.3 MB, and takes ten times as much while it is parsed. */

@@ -3,6 +3,7 @@
  * jobs have any name, so this goes by the ids of members and their peers.
  */
 
+import { groupedBy } from '../../../base/maps.js';
 import { type Grid, LOOKBACK_MILLIS, type PrometheusApi, type Row } from './api.js';
 import { type Labels, labelNames, labelValues, oneOf } from './selector.js';
 
@@ -167,15 +168,6 @@ function connected(feeds: readonly Feed[], areLinked: typeof areRivals): Feed[][
     const linked = groups.filter((group) => group.some((other) => areLinked(feed, other)));
     groups = [...groups.filter((group) => !linked.includes(group)), [...linked.flat(), feed]];
   }
-  return groups;
-}
-
-function groupedBy<Item>(
-  items: readonly Item[],
-  keyOf: (item: Item) => string,
-): Map<string, Item[]> {
-  const groups = new Map<string, Item[]>();
-  for (const item of items) groups.set(keyOf(item), [...(groups.get(keyOf(item)) ?? []), item]);
   return groups;
 }
 

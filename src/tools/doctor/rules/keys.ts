@@ -4,6 +4,7 @@
  */
 
 import { listText } from '../../../base/list-text.js';
+import { groupedBy } from '../../../base/maps.js';
 import { clusterCommand } from '../advice.js';
 import type { Facts, HashFacts } from '../facts.js';
 import { answering, nameOf } from '../member-state.js';
@@ -101,8 +102,7 @@ function deviatingMembers(facts: Facts): readonly string[] {
     (each) => each.compactRevision === compactRevision && !damaged.includes(each.memberId),
   );
   const leader = answering(facts).find(({ status }) => status?.leaderId)?.status?.leaderId;
-  const groups = new Map<number, HashFacts[]>();
-  for (const each of hashes) groups.set(each.hash, [...(groups.get(each.hash) ?? []), each]);
+  const groups = groupedBy(hashes, ({ hash }) => hash);
   const hasLeader = (group: readonly HashFacts[]) => group.some((one) => one.memberId === leader);
   const [, ...others] = [...groups.values()].sort(
     (a, b) => b.length - a.length || Number(hasLeader(b)) - Number(hasLeader(a)),

@@ -287,7 +287,7 @@ function wasteTexts(facts: Facts, space: Space): string[] {
   const ageMillis = millisSinceCompaction(facts);
   const { historyBytes, revisions, keys, freeBytes } = space;
   const history = [
-    `${revisions} revisions are not compacted, and there ${keys === 1 ? 'is' : 'are'} ${currentKeys === undefined ? keysText(keys) : contentText(currentKeys)}`,
+    `${revisions} revisions are not compacted, and there ${keys === 1 ? 'is' : 'are'} ${currentKeys === undefined ? counted(keys, 'key') : contentText(currentKeys)}`,
     `an estimated ${humanizeBytes(historyBytes)} are old revisions of keys`,
     ...(ageMillis === undefined
       ? []
@@ -308,9 +308,5 @@ export function rangeTexts({ ranges = [] }: Facts): readonly string[] {
 
 function contentText({ keys, bytes, sampledKeys = keys }: CurrentKeys): string {
   const basis = sampledKeys < keys ? `, estimated from the first ${sampledKeys}` : '';
-  return `${keysText(keys)} with about ${humanizeBytes(bytes)}${basis}`;
-}
-
-function keysText(keys: number): string {
-  return counted(keys, 'key');
+  return `${counted(keys, 'key')} with about ${humanizeBytes(bytes)}${basis}`;
 }

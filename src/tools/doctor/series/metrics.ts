@@ -1,3 +1,5 @@
+import { groupedBy } from '../../../base/maps.js';
+
 /**
  * Reads a server's Prometheus metrics (`/metrics`): sums, increases and medians. The doctor reads
  * the metrics at least twice, because most of them are counters, and only their increase shows what
@@ -45,15 +47,10 @@ function samplesOf(samples: Samples, name: string): readonly Sample[] {
 }
 
 function groupByMetric(samples: Samples): Map<string, Sample[]> {
-  const groups = new Map<string, Sample[]>();
-  for (const [key, value] of Object.entries(samples)) {
+  return groupedBy(Object.entries(samples), ([key]) => {
     const labelsStart = key.indexOf('{');
-    const name = labelsStart < 0 ? key : key.slice(0, labelsStart);
-    const group = groups.get(name) ?? [];
-    group.push([key, value]);
-    groups.set(name, group);
-  }
-  return groups;
+    return labelsStart < 0 ? key : key.slice(0, labelsStart);
+  });
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Arithmetic on a part of a series. What was not measured is NaN, which passes no threshold. */
 
-import type { Column, Series } from './series.js';
-import { GAP_STEPS, type MetricsHistory } from './series.js';
+import { firstIndex } from '../../../base/sorted-keys.js';
+import { type Column, GAP_STEPS, type MetricsHistory, type Series } from './series.js';
 
 /** The start time that one process reports can wander by about a second. */
 const START_JITTER_SECONDS = 2;
@@ -100,13 +100,7 @@ export class Span {
 
 /** Returns the position of the last point up to a time, or -1. */
 export function positionAt({ times }: Series, time: number): number {
-  let [low, high] = [0, times.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((times[middle] ?? 0) <= time) low = middle + 1;
-    else high = middle;
-  }
-  return low - 1;
+  return firstIndex(times, (each) => !(each <= time)) - 1;
 }
 
 /** Returns the spans between neighbouring points that reach into a period. */

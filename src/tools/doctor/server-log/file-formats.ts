@@ -3,9 +3,9 @@
 import { pipeline } from 'node:stream/promises';
 import { asBuffer } from '../../../base/bytes.js';
 import { startingWith } from '../../../base/chunks.js';
+import { parseJson } from '../../../base/plain-value.js';
 import type { Chunks } from '../../archives/layers.js';
 import { isTextField, ZAP_START } from './envelopes.js';
-import { parseJson } from './json-fields.js';
 import type { LineParser } from './line-parser.js';
 import { encodingOf, LineSplitter, MAX_LINE_CHARACTERS } from './lines.js';
 

@@ -60,12 +60,3 @@ function isEscaped(json: string, quote: number): boolean {
   while (json.charCodeAt(quote - 1 - backslashes) === BACKSLASH) backslashes++;
   return backslashes % 2 === 1;
 }
-
-/** Returns undefined if a text is not JSON. */
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}

@@ -1,5 +1,6 @@
 /** Turns the lines of one file into records: opens their envelopes, and joins their parts. */
 
+import { parseJson } from '../../../base/plain-value.js';
 import {
   entriesIn,
   headingIn,
@@ -8,7 +9,6 @@ import {
   withoutPrefixes,
   ZAP_START,
 } from './envelopes.js';
-import { parseJson } from './json-fields.js';
 import { bounded, MAX_LINE_CHARACTERS } from './lines.js';
 import { parseLogTime } from './log-time.js';
 import type { MetricPages } from './metric-pages.js';

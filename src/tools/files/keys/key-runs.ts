@@ -38,9 +38,12 @@ async function* merged(runs: readonly Run[], from: KeyText): AsyncGenerator<KeyR
   // Read the first rows of all runs at the same time.
   await Promise.all(runs.map(start));
   const queue: Run[] = [];
-  for (const run of runs) {
-    if (run.head !== undefined) queue.splice(placeOf(queue, run, isBefore), 0, run);
-  }
+  const enqueue = (run: Run): void => {
+    if (run.head === undefined) return;
+    const place = firstIndex(queue, (queued) => !isBefore(queued, run));
+    queue.splice(place, 0, run);
+  };
+  for (const run of runs) enqueue(run);
   for (let run = queue.shift(); run?.head !== undefined; run = queue.shift()) {
     const { key } = run.head;
     while (run.head?.key === key) {
@@ -48,24 +51,8 @@ async function* merged(runs: readonly Run[], from: KeyText): AsyncGenerator<KeyR
       const reading = run.advance();
       if (reading !== undefined) await reading;
     }
-    if (run.head !== undefined) queue.splice(placeOf(queue, run, isBefore), 0, run);
+    enqueue(run);
   }
-}
-
-/** Returns the index at which `run` belongs in a sorted queue. */
-function placeOf(
-  queue: readonly Run[],
-  run: Run,
-  isBefore: (left: Run, right: Run) => boolean,
-): number {
-  let low = 0;
-  let high = queue.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isBefore(queue[middle] as Run, run)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 /** The key of a row and its position in the file. */

@@ -1,3 +1,4 @@
+import { increment } from '../../../base/maps.js';
 import { type PlainObject, plainJson } from '../../../base/plain-value.js';
 import { shownKey } from '../../../base/shown-key.js';
 import { toYaml } from '../../../base/yaml.js';
@@ -162,7 +163,7 @@ export class ManifestWriter {
   async #writeNeeded(): Promise<void> {
     const { selector } = this.#options;
     const countMissing = (path: string): void =>
-      count(this.#missing, resourceAt(directoryOf(path, '') ?? path));
+      increment(this.#missing, resourceAt(directoryOf(path, '') ?? path));
     // The set grows during the loop, because a needed object may need others.
     for (const path of this.#neededKeys) {
       const key = Buffer.from(selector.prefix + path);
@@ -176,7 +177,7 @@ export class ManifestWriter {
         countMissing(path);
       } else if (!isAutomatic(...found)) {
         await this.#write(...found);
-        count(this.#needed, found[0].resource);
+        increment(this.#needed, found[0].resource);
       }
     }
   }
@@ -252,7 +253,7 @@ export class ManifestWriter {
     const portable = portableObject(key.resource, object, await this.#hasOwnStatus(key, object));
     const path = manifestPath(key);
     await this.#options.write(path, toYaml(portable));
-    count(this.#written, key.resource);
+    increment(this.#written, key.resource);
     for (const needed of neededKeys(key, object)) this.#neededKeys.add(needed);
     this.#hasDefinitions ||= path[0] === DEFINITIONS_FOLDER;
     // Estimate the size of the annotations after `kubectl apply`: the object's own, and a copy of
@@ -291,12 +292,8 @@ export class ManifestWriter {
   #leaveOut(reason: OmissionReason, resource: string): void {
     const counts = this.#leftOut.get(reason) ?? new Map<string, number>();
     this.#leftOut.set(reason, counts);
-    count(counts, resource);
+    increment(counts, resource);
   }
-}
-
-function count(counts: Map<string, number>, resource: string): void {
-  counts.set(resource, (counts.get(resource) ?? 0) + 1);
 }
 
 /** Returns the key, below the registry prefix, of a custom resource's definition. */

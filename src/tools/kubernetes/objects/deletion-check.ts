@@ -1,7 +1,7 @@
+import { addTo } from '../../../base/maps.js';
 import { ALL_OBJECTS } from '../../decoding/object-selector.js';
 import { hasController, routineOfChange } from '../../decoding/routine-changes.js';
 import { type ApiServer, canAskApiServer } from './api-server.js';
-import { addTo } from './object-set.js';
 import { namespaceOfDependents } from './past-objects.js';
 import type { Registry } from './registry.js';
 import {

@@ -1,9 +1,9 @@
+import { addTo } from '../../../base/maps.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
 import { DEFINITIONS_DIRECTORY } from '../../decoding/definitions.js';
 import { ALL_OBJECTS } from '../../decoding/object-selector.js';
 import type { ApiServer } from './api-server.js';
-import { addTo } from './object-set.js';
 import { namespaceOfDependents } from './past-objects.js';
 import type { Registry } from './registry.js';
 import {

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { addTo } from '../../../base/maps.js';
 import { shownText } from '../../../base/shown-key.js';
 import { Allocations } from './allocations.js';
 import { type ApiServer, canAskApiServer } from './api-server.js';
@@ -6,7 +7,7 @@ import { EncryptionCheck } from './encryption-check.js';
 import { keepJobsFinished } from './finished-jobs.js';
 import { HarmCheck, retainAdvice } from './harm-check.js';
 import { lastVersions } from './last-deletions.js';
-import { addTo, type ObjectSet } from './object-set.js';
+import type { ObjectSet } from './object-set.js';
 import { directUpdate, refusalIfImmutable } from './object-update.js';
 import type { PastObjects } from './past-objects.js';
 import type { Registry } from './registry.js';

@@ -57,10 +57,3 @@ export class ObjectSet {
     return [...this.#objects.values()];
   }
 }
-
-/** Appends a value to the list that a map has for a key. */
-export function addTo<Key, Value>(map: Map<Key, Value[]>, key: Key, value: Value): void {
-  const list = map.get(key);
-  if (list === undefined) map.set(key, [value]);
-  else list.push(value);
-}

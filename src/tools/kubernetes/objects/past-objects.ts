@@ -1,3 +1,4 @@
+import { addTo } from '../../../base/maps.js';
 import { ALL_OBJECTS, type Selection } from '../../decoding/object-selector.js';
 import { SelectionMatches } from '../../decoding/selection-matches.js';
 import {
@@ -7,7 +8,7 @@ import {
   StateNotFoundError,
   selectionText,
 } from './last-deletions.js';
-import { addTo, ObjectSet, RestoreTooLargeError } from './object-set.js';
+import { ObjectSet, RestoreTooLargeError } from './object-set.js';
 import type { Registry } from './registry.js';
 import {
   containersOf,

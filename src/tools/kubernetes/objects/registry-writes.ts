@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { addTo } from '../../../base/maps.js';
 import type { ConditionalWrite } from '../../../client/bulk-write.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
@@ -7,7 +8,7 @@ import { parseObjectKey } from '../../decoding/object-key.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from '../../sources/source.js';
 import type { SourceState } from '../../sources/source-diff.js';
 import { BITMAPS } from './allocation-bitmap.js';
-import { addTo, ObjectSet } from './object-set.js';
+import { ObjectSet } from './object-set.js';
 import { Registry } from './registry.js';
 import { ACCOUNTS, isSameObject, NAMESPACES, type StoredObject } from './stored-object.js';
 

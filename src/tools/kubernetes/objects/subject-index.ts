@@ -1,7 +1,7 @@
+import { addTo } from '../../../base/maps.js';
 import { partsIn } from '../../sources/abilities.js';
 import { prefixRange } from '../../sources/source.js';
 import { lastVersions } from './last-deletions.js';
-import { addTo } from './object-set.js';
 import type { Registry } from './registry.js';
 import { ACCOUNTS, pathOf, SERVICES, type StoredObject } from './stored-object.js';
 

@@ -1,5 +1,5 @@
+import { addTo } from '../../../base/maps.js';
 import { DEFINITIONS_DIRECTORY } from '../../decoding/definitions.js';
-import { addTo } from './object-set.js';
 import { CLAIMS, NAMESPACES, PODS, SERVICES, type StoredObject, VOLUMES } from './stored-object.js';
 
 /*

@@ -1,3 +1,4 @@
+import { firstIndex } from '../../../base/sorted-keys.js';
 import type { Bounds } from '../../../member/replay/outcomes/outcome.js';
 
 /*
@@ -35,13 +36,6 @@ export function complementOf(ranges: readonly Bounds[], last: number): RevisionR
 
 /** Whether the ranges have every revision from `from` to `to`. */
 export function includes(ranges: RevisionRanges, from: number, to = from): boolean {
-  let [start, end] = [0, ranges.length];
-  while (start < end) {
-    const middle = (start + end) >>> 1;
-    const { low, high } = ranges[middle] as Bounds;
-    if (from < low) end = middle;
-    else if (from > high) start = middle + 1;
-    else return to <= high;
-  }
-  return false;
+  const range = ranges[firstIndex(ranges, ({ high }) => from <= high)];
+  return range !== undefined && range.low <= from && to <= range.high;
 }

@@ -1,6 +1,6 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
+import { addTo } from '../../../base/maps.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
-import { addTo } from '../../kubernetes/objects/object-set.js';
 import { type HistorySummary, historyQuestion } from '../../read/history-question.js';
 import type { Question } from '../../read/read.js';
 import { findRestores } from '../../sources/restores.js';

@@ -1,3 +1,4 @@
+import { increment } from '../../../base/maps.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { pause } from '../../../base/platform/time/pause.js';
 import { overlap, type RangeBounds } from '../../../base/range-bounds.js';
@@ -331,8 +332,4 @@ function writeOf({ kind, request }: InternalRequest): LoggedRequest | undefined 
     default:
       return undefined;
   }
-}
-
-function increment(counts: Map<string, number>, name: string): void {
-  counts.set(name, (counts.get(name) ?? 0) + 1);
 }

@@ -1,5 +1,6 @@
 /** Adds up what a member has logged. Tallies have a bounded size, and two can be merged into one. */
 
+import { sharedPrefixLength } from '../../../../base/key-coverage.js';
 import { detached } from '../../server-log/record.js';
 import type { Durations, Measure, RequestShape, Tally } from '../../slowness-facts.js';
 
@@ -85,8 +86,7 @@ function widen(shapes: RequestShape[], related: RequestShape[], prefix: string):
 
 /** Returns what two keys have in common, up to a slash. */
 export function commonDirectory(a: string, b: string): string {
-  let length = 0;
-  while (length < a.length && a[length] === b[length]) length++;
+  const length = sharedPrefixLength(a, b);
   return a.slice(0, a.slice(0, length).lastIndexOf('/') + 1);
 }
 

@@ -1,5 +1,6 @@
 /** Keeps the tallies of all members over time. The longer the logs, the coarser it gets. */
 
+import { groupedBy } from '../../../../base/maps.js';
 import type { Period } from '../../series/runs.js';
 import type { Tally } from '../../slowness-facts.js';
 import { emptyTally, measureOf, merged } from './tally.js';
@@ -81,12 +82,5 @@ function mergedSlot(slots: readonly [MemberTally, ...MemberTally[]]): MemberTall
 
 /** Returns the groups of items with equal keys, in the order of their first items. */
 export function groupBy<T>(items: readonly T[], keyOf: (item: T) => unknown): [T, ...T[]][] {
-  const groups = new Map<unknown, [T, ...T[]]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [item]);
-    else group.push(item);
-  }
-  return [...groups.values()];
+  return [...groupedBy(items, keyOf).values()];
 }
