@@ -3,7 +3,7 @@ import { keyOf, valueBytesOf } from '../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../storage/backend/backend.js';
 import { type DatabaseBucket, findBucket } from '../../storage/offline/database.js';
 import { encryptionOf } from '../decoding/encrypted-value.js';
-import { openDatabase } from '../files/database/database.js';
+import { openDatabase, withDatabase } from '../files/database/database.js';
 
 /* What the rows of a snapshot say about the Kubernetes cluster that has written them. */
 
@@ -63,8 +63,7 @@ export async function* rowsAtEnd(fs: Fs, path: string, end: 'first' | 'last'): A
  * count, since their keys may be retired.
  */
 export async function encryptedSamples(fs: Fs, path: string): Promise<StoredValue[]> {
-  const database = await openDatabase(fs, path);
-  try {
+  return withDatabase(fs, path, async (database) => {
     const bucket = await findBucket(database, 'key');
     if (bucket === undefined) return [];
     const ends = new Map<string, [oldest: string, newest: string]>();
@@ -78,9 +77,7 @@ export async function encryptedSamples(fs: Fs, path: string): Promise<StoredValu
       samples.push({ key: keyOf(row), value: valueBytesOf(row) });
     }
     return samples;
-  } finally {
-    await database.close();
-  }
+  });
 }
 
 interface EncryptedRow {

@@ -1,7 +1,7 @@
 import { ByteBatch } from '../../base/byte-batch.js';
 import { crc32c } from '../../base/crc32c.js';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
+import type { BboltFile } from '../../storage/bbolt/bbolt-file.js';
 import type { LeafPlaces } from '../../storage/bbolt/leaf.js';
 import { ELEMENT_BYTES } from '../../storage/bbolt/page.js';
 import {
@@ -11,7 +11,8 @@ import {
 } from '../../storage/mvcc/revision-key.js';
 import { findBucket, isLmdbFile } from '../../storage/offline/database.js';
 import { openKeyspace } from '../../storage/offline/keyspace.js';
-import { openDatabase } from '../files/database/database.js';
+import { readBboltFile } from '../files/bbolt/read-bbolt.js';
+import { withDatabase } from '../files/database/database.js';
 import { fileHashKv } from '../files/keys/file-hash-kv.js';
 import { LiveKeyCount } from '../files/keys/live-key-count.js';
 import { scanSnapshot } from '../files/snapshots/scan-snapshot.js';
@@ -94,18 +95,14 @@ export async function snapshotFacts(
     const { totalKey } = await snapshotStatus(fs, path);
     return { ...metadata, hashKv: (await fileHashKv(fs, path, 0)).hash, keys: totalKey };
   }
-  const file = await BboltFile.open(fs, path);
-  try {
+  return readBboltFile(fs, path, async (file) => {
     return { ...metadata, ...(await readKeys(file, metadata.compactRevision, options)) };
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Reads the facts that need only a few rows. */
 async function readMetadata(fs: Fs, path: string): Promise<Omit<SnapshotFacts, 'hashKv' | 'keys'>> {
-  const database = await openDatabase(fs, path);
-  try {
+  return withDatabase(fs, path, async (database) => {
     const { currentRevision, compactRevision } = await openKeyspace(database);
     const meta = await findBucket(database, 'meta');
     const auth = await findBucket(database, 'auth');
@@ -121,9 +118,7 @@ async function readMetadata(fs: Fs, path: string): Promise<Omit<SnapshotFacts, '
       auth_revision: Math.max(1, await number('authRevision', auth)),
       auth_enabled: (await auth?.get(Buffer.from('authEnabled')))?.[0] === 1,
     };
-  } finally {
-    await database.close();
-  }
+  });
 }
 
 /**

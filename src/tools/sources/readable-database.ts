@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { KeyText } from '../../base/bytes.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { requireRoom } from '../../base/platform/files/room.js';
+import { withOpenFile } from '../../base/platform/files/whole-file.js';
 import { fileChunks } from '../../storage/file-chunks.js';
 import {
   type Database,
@@ -13,7 +14,7 @@ import {
 import { openKeyspace } from '../../storage/offline/keyspace.js';
 import { DatabaseRowError } from '../../storage/offline/row-error.js';
 import { SnapshotChecksumError, verifyTrailingHash } from '../../storage/snap/snapshot-checksum.js';
-import { databasePath, openDatabase } from '../files/database/database.js';
+import { databasePath, openDatabase, withDatabase } from '../files/database/database.js';
 import { pageProgress } from '../files/database/file-hash.js';
 import { outdatedPhrase } from '../files/members/outdated-database.js';
 import { salvageDatabase } from '../replay/examination/sound-pages.js';
@@ -244,37 +245,29 @@ async function* pickedRows<T>(
 async function copySettled(fs: Fs, { path }: Database, directory: string): Promise<string> {
   const copy = join(directory, 'db');
   for (let attempt = 0; attempt < MAX_COPIES; attempt++) {
-    const source = await openDatabase(fs, path);
-    try {
+    const isChanged = await withDatabase(fs, path, async (source) => {
       // While `source` is open, LMDB does not overwrite the pages that it reads, but the server may
       // still commit. The first pages of the copy, which point to the root of the tree, may then be
       // those of a later commit. That commit may use pages beyond the size that the file had when
       // it was opened, so an LMDB file is copied up to its present end.
       const bytes = source.kind === 'lmdb' ? Number.POSITIVE_INFINITY : source.bytes;
       await copyFile(fs, path, copy, bytes);
-      if (!(await source.isChanged())) return copy;
-    } finally {
-      await source.close();
-    }
+      return source.isChanged();
+    });
+    if (!isChanged) return copy;
   }
   throw new DatabaseChangedError(path);
 }
 
 async function copyFile(fs: Fs, from: string, to: string, bytes: number): Promise<void> {
-  const source = await fs.open(from, { read: true });
-  try {
-    const target = await fs.open(to, { write: true, create: true, truncate: true });
-    try {
+  await withOpenFile(fs, from, { read: true }, async (source) => {
+    await withOpenFile(fs, to, { write: true, create: true, truncate: true }, async (target) => {
       await requireRoom(fs, to, Math.min(bytes, await source.size()));
       let written = 0;
       for await (const chunk of fileChunks(source, bytes)) {
         await target.write([chunk], written);
         written += chunk.length;
       }
-    } finally {
-      await target.close();
-    }
-  } finally {
-    await source.close();
-  }
+    });
+  });
 }

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { silentLogger } from '../../base/logger.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { withOpenFile } from '../../base/platform/files/whole-file.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { pause } from '../../base/platform/time/pause.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
@@ -220,13 +221,10 @@ async function readPastDamage(
 
 /** Whether there are records after the known end, in the part of the file that seems unused. */
 async function hidesRecords(fs: Fs, directory: string, { segment, offset }: End): Promise<boolean> {
-  const file = await fs.open(join(directory, segment.name), { read: true });
-  try {
+  return withOpenFile(fs, join(directory, segment.name), { read: true }, async (file) => {
     const window = new SegmentWindow(file, await file.size());
     return (await window.search(offset + LENGTH_FIELD_BYTES)).offset !== undefined;
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** @throws WalError if the segment was removed */
@@ -247,13 +245,10 @@ async function lastBytesBefore(
   directory: string,
   { segment, offset }: Pick<WalEnd, 'segment' | 'offset'>,
 ): Promise<Buffer> {
-  const file = await fs.open(join(directory, segment.name), { read: true });
-  try {
+  return withOpenFile(fs, join(directory, segment.name), { read: true }, async (file) => {
     const length = Math.min(offset, REMEMBERED_BYTES);
     return Buffer.from(await file.read(offset - length, length));
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Whether a record was written after the known end. Does not read the remaining unused space. */
@@ -262,11 +257,8 @@ async function hasMore(
   directory: string,
   { segment, offset }: Pick<WalEnd, 'segment' | 'offset'>,
 ): Promise<boolean> {
-  const file = await fs.open(join(directory, segment.name), { read: true });
-  try {
+  return withOpenFile(fs, join(directory, segment.name), { read: true }, async (file) => {
     const length = await file.read(offset, LENGTH_FIELD_BYTES);
     return length.length === LENGTH_FIELD_BYTES && !isEndMark(length, 0);
-  } finally {
-    await file.close();
-  }
+  });
 }

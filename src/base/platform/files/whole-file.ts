@@ -1,9 +1,24 @@
 import { dirname } from 'node:path';
 import { errnoError, isErrno, isSystemError } from '../errno.js';
-import type { FileAccess, FileHandle, Fs } from './fs.js';
+import type { FileAccess, FileHandle, Fs, OpenOptions } from './fs.js';
 import { newPartPath, removeAbandonedParts } from './part-files.js';
 import { guardFile, isInGuardedDirectory } from './room.js';
 import { Writeback } from './writeback.js';
+
+/** Opens a file for the time of `work`. */
+export async function withOpenFile<T>(
+  fs: Fs,
+  path: string,
+  options: OpenOptions,
+  work: (file: FileHandle) => Promise<T>,
+): Promise<T> {
+  const file = await fs.open(path, options);
+  try {
+    return await work(file);
+  } finally {
+    await file.close();
+  }
+}
 
 /** Reads a small file, which may be a pipe, or its first `maxBytes`. */
 export async function readWhole(fs: Fs, path: string, maxBytes?: number): Promise<Buffer> {
@@ -13,12 +28,9 @@ export async function readWhole(fs: Fs, path: string, maxBytes?: number): Promis
 
 /** Reads a small regular file, or the first `maxBytes` of any. */
 export async function readBytes(fs: Fs, path: string, maxBytes?: number): Promise<Buffer> {
-  const file = await fs.open(path, { read: true });
-  try {
+  return withOpenFile(fs, path, { read: true }, async (file) => {
     return await file.read(0, maxBytes ?? (await file.size()));
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 export interface WholeFileOptions {
@@ -176,13 +188,11 @@ export async function publishFile(
 ): Promise<void> {
   const place = await fs.placeOf?.(path);
   const access = place !== undefined && 'access' in place ? place.access : undefined;
-  const handle = await fs.open(written, { read: true, write: true, refusesLink: true });
-  try {
+  const opening = { read: true, write: true, refusesLink: true };
+  await withOpenFile(fs, written, opening, async (handle) => {
     await giveAccess(handle, path, { ...options, ...(access && { access }) });
     await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  });
   await moveIntoPlace(fs, written, path, options);
 }
 

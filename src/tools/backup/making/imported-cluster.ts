@@ -1,7 +1,7 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { clusterId } from '../../../member/membership/identity.js';
 import { rowsOf } from '../../../storage/offline/database.js';
-import { openDatabase } from '../../files/database/database.js';
+import { withDatabase } from '../../files/database/database.js';
 import { StoreError } from '../../stores/store.js';
 import { amendManifest } from '../catalog.js';
 import { readInventory } from '../inventory.js';
@@ -23,8 +23,7 @@ export interface SnapshotCluster {
 }
 
 export async function clusterOfSnapshot(fs: Fs, snapshot: string): Promise<SnapshotCluster> {
-  const database = await openDatabase(fs, snapshot);
-  try {
+  return withDatabase(fs, snapshot, async (database) => {
     const idsIn = async (bucket: 'members' | 'members_removed'): Promise<string[]> =>
       (await rowsOf(database, bucket))
         .map(([id]) => id.toString())
@@ -36,9 +35,7 @@ export async function clusterOfSnapshot(fs: Fs, snapshot: string): Promise<Snaps
       derivedId: clusterId(present.map((id) => BigInt(`0x${id}`))).toString(16),
       version: String(settings.find(([key]) => String(key) === 'clusterVersion')?.[1] ?? ''),
     };
-  } finally {
-    await database.close();
-  }
+  });
 }
 
 /**

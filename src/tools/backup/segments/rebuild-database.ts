@@ -6,7 +6,7 @@ import { type Database, findBucket } from '../../../storage/offline/database.js'
 import { openKeyspace } from '../../../storage/offline/keyspace.js';
 import { appendHash } from '../../../storage/snap/snapshot-checksum.js';
 import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
-import { openDatabase } from '../../files/database/database.js';
+import { withDatabase } from '../../files/database/database.js';
 import { pageProgress } from '../../files/database/file-hash.js';
 import type { BackupStore } from '../../stores/store.js';
 import { readHistory } from './history.js';
@@ -36,13 +36,10 @@ export interface RebuildOptions extends RecoveryPlan {
  *   snapshot, or an ErrnoException
  */
 export async function rebuildDatabase(options: RebuildOptions): Promise<void> {
-  const database = await openDatabase(options.fs, options.snapshot);
-  try {
+  await withDatabase(options.fs, options.snapshot, async (database) => {
     await streamBboltFile(options.fs, options.path, new Rebuilding(database, options).buckets());
     await appendHash(options.fs, options.path, options.signal);
-  } finally {
-    await database.close();
-  }
+  });
 }
 
 /** The buckets of the new database. */

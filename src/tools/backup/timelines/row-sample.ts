@@ -11,7 +11,7 @@ import {
 } from '../../../storage/mvcc/revision-key.js';
 import { type DatabaseBucket, findBucket } from '../../../storage/offline/database.js';
 import { openKeyspace } from '../../../storage/offline/keyspace.js';
-import { openDatabase } from '../../files/database/database.js';
+import { withDatabase } from '../../files/database/database.js';
 import type { Manifest } from '../manifest.js';
 import type { Segment } from '../segments/segment.js';
 import { hashRow } from '../segments/segment-content.js';
@@ -83,15 +83,12 @@ export async function matchSamples(
   manifests: readonly Manifest[],
   secret: Uint8Array | undefined,
 ): Promise<SampleMatch[]> {
-  const database = await openDatabase(fs, snapshot);
-  try {
+  return withDatabase(fs, snapshot, async (database) => {
     const bucket = await findBucket(database, 'key');
     const matches: SampleMatch[] = [];
     for (const manifest of manifests) matches.push(await matchSample(bucket, manifest, secret));
     return matches;
-  } finally {
-    await database.close();
-  }
+  });
 }
 
 /** @param bucket the bucket `key` of the snapshot */
@@ -137,12 +134,9 @@ export function compareSamples(one: Manifest, other: Manifest): HistoryEvidence[
  * that a compaction has removed are passed over.
  */
 export async function lastRows(fs: Fs, snapshot: string, revision: number): Promise<Row[]> {
-  const database = await openDatabase(fs, snapshot);
-  try {
+  return withDatabase(fs, snapshot, async (database) => {
     return await lastRowsIn(await findBucket(database, 'key'), revision);
-  } finally {
-    await database.close();
-  }
+  });
 }
 
 async function lastRowsIn(bucket: DatabaseBucket | undefined, revision: number): Promise<Row[]> {
@@ -168,8 +162,7 @@ export async function hasCompactedPut(
   const listed = (last_rows.match(/\S+/g) ?? []).map((entry) => Number.parseInt(entry, 10));
   // The search has ended there, so the manifest tells nothing about older revisions.
   const oldest = listed.at(-LAST.rows) ?? 0;
-  const database = await openDatabase(fs, snapshot);
-  try {
+  return withDatabase(fs, snapshot, async (database) => {
     const { bucket, finishedCompactRevision } = await openKeyspace(database);
     // Each member removes the rows at its own pace.
     if (finishedCompactRevision < compactRevision) return false;
@@ -179,9 +172,7 @@ export async function hasCompactedPut(
       const isPut = !isTombstoneKey(key) && value.length > 0;
       return isPut && main > oldest && !listed.includes(main);
     });
-  } finally {
-    await database.close();
-  }
+  });
 }
 
 /**
@@ -193,8 +184,7 @@ export async function lastCreations(
   snapshot: string,
   revision: number,
 ): Promise<[revision: number, key: Buffer][]> {
-  const database = await openDatabase(fs, snapshot);
-  try {
+  return withDatabase(fs, snapshot, async (database) => {
     const creations = new Map<number, Buffer>();
     const oldest = Math.max(1, revision - LAST.revisions);
     let searched = 0;
@@ -208,9 +198,7 @@ export async function lastCreations(
       if (searched >= MAX_SEARCHED_ROWS) break;
     }
     return [...creations].sort(([a], [b]) => a - b).slice(-LAST.rows);
-  } finally {
-    await database.close();
-  }
+  });
 }
 
 /** Returns the put or the deletion with a revision. */
@@ -236,8 +224,7 @@ export async function hasSegmentEnd(
   snapshot: string,
   segments: readonly Segment[],
 ): Promise<boolean> {
-  const database = await openDatabase(fs, snapshot);
-  try {
+  return withDatabase(fs, snapshot, async (database) => {
     const bucket = await findBucket(database, 'key');
     for (const { end } of segments) {
       let hash: number | undefined;
@@ -250,9 +237,7 @@ export async function hasSegmentEnd(
       if (hash !== undefined && hash === end.hash) return true;
     }
     return false;
-  } finally {
-    await database.close();
-  }
+  });
 }
 
 /**

@@ -1,6 +1,6 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { findBucket } from '../../../storage/offline/database.js';
-import { openDatabase } from './database.js';
+import { withDatabase } from './database.js';
 
 const CONSISTENT_INDEX = Buffer.from('consistent_index');
 
@@ -9,11 +9,8 @@ const CONSISTENT_INDEX = Buffer.from('consistent_index');
  * `consistent_index`, or 0 if none is stored.
  */
 export async function appliedIndexOf(fs: Fs, path: string): Promise<bigint> {
-  const database = await openDatabase(fs, path);
-  try {
+  return withDatabase(fs, path, async (database) => {
     const value = await (await findBucket(database, 'meta'))?.get(CONSISTENT_INDEX);
     return value?.length === 8 ? value.readBigUInt64BE() : 0n;
-  } finally {
-    await database.close();
-  }
+  });
 }

@@ -70,6 +70,23 @@ export async function openDatabase(fs: Fs, path: string): Promise<Database> {
   return openDatabaseFile(fs, await databasePath(fs, path));
 }
 
+/**
+ * Opens a database for the time of `work`. Unlike {@link readDatabase}, it checks neither the hash
+ * of a snapshot nor whether the file changes meanwhile.
+ */
+export async function withDatabase<T>(
+  fs: Fs,
+  path: string,
+  work: (database: Database) => Promise<T>,
+): Promise<T> {
+  const database = await openDatabase(fs, path);
+  try {
+    return await work(database);
+  } finally {
+    await database.close();
+  }
+}
+
 /** Like {@link readDatabaseFile}, for any path that {@link databasePath} takes. */
 export async function readDatabase<T>(
   fs: Fs,

@@ -1,7 +1,7 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { findBucket } from '../../../storage/offline/database.js';
-import { openDatabase } from './database.js';
+import { withDatabase } from './database.js';
 
 export type AlarmName = Exclude<keyof typeof AlarmType, 'NONE'>;
 
@@ -12,14 +12,11 @@ export type AlarmName = Exclude<keyof typeof AlarmType, 'NONE'>;
  */
 export async function storedAlarms(fs: Fs, path: string): Promise<readonly AlarmName[]> {
   const active = new Set<AlarmType>();
-  const database = await openDatabase(fs, path);
-  try {
+  await withDatabase(fs, path, async (database) => {
     for await (const rows of (await findBucket(database, 'alarm'))?.rows() ?? []) {
       for (const [key] of rows) active.add(AlarmMember.decode(key).alarm);
     }
-  } finally {
-    await database.close();
-  }
+  });
   return (['NOSPACE', 'CORRUPT'] as const).filter((name) => active.has(AlarmType[name]));
 }
 

@@ -1,6 +1,6 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { type Database, isDatabaseDamage, isLmdbFile } from '../../../storage/offline/database.js';
-import { DatabaseNotFoundError, openDatabase } from './database.js';
+import { DatabaseNotFoundError, withDatabase } from './database.js';
 
 /**
  * Refuses an etcdkit database that has no rows at all. If a member's database is lost, its next
@@ -17,8 +17,7 @@ export async function refuseUnusedDatabase(
 ): Promise<void> {
   try {
     if (!(await isLmdbFile(fs, file))) return;
-    const database = await openDatabase(fs, file);
-    if (await hasRows(database).finally(() => database.close())) return;
+    if (await withDatabase(fs, file, hasRows)) return;
   } catch (error) {
     // The caller reads the file next, and reports the damage with its own advice.
     if (isDatabaseDamage(error)) return;

@@ -9,7 +9,7 @@ import {
 import { DatabaseRowError } from '../../../storage/offline/row-error.js';
 import { SnapshotChecksumError } from '../../../storage/snap/snapshot-checksum.js';
 import { type CheckedDatabase, checkDatabase } from './check-database.js';
-import { openDatabase, readDatabase } from './database.js';
+import { readDatabase, withDatabase } from './database.js';
 import { decodeRow } from './decode-row.js';
 import { scanLeaves } from './scan-keys.js';
 
@@ -142,12 +142,9 @@ export async function withReadableParts(
   const scanned = await scan(fs, path);
   const buckets: ReadableBucket[] = [];
   await untilDamage(async () => {
-    const database = await openDatabase(fs, path);
-    try {
+    await withDatabase(fs, path, async (database) => {
       for await (const bucket of database.buckets()) buckets.push(await readable(database, bucket));
-    } finally {
-      await database.close();
-    }
+    });
   });
   return { ...check, salvage: { buckets, ...scanned } };
 }

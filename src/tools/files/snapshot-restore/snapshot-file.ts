@@ -1,4 +1,5 @@
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { withOpenFile } from '../../../base/platform/files/whole-file.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
 import { chunksOfFile } from '../../../storage/file-chunks.js';
@@ -44,14 +45,11 @@ export async function snapshotFileOf(
 
 /** Returns false if the file had none. */
 async function removeHash(path: string): Promise<boolean> {
-  const file = await nodeFs.open(path, { write: true });
-  try {
+  return withOpenFile(nodeFs, path, { write: true }, async (file) => {
     const size = await file.size();
     if (hasTrailingHash(size)) await file.truncate(size - HASH_BYTES);
     return hasTrailingHash(size);
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 async function bump(path: string, amount: bigint): Promise<void> {

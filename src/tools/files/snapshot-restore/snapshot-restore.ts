@@ -3,6 +3,7 @@ import type { Logger } from '../../../base/logger.js';
 import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
+import { withOpenFile } from '../../../base/platform/files/whole-file.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { ConfChange, ConfChangeType, EntryType } from '../../../protocol/proto/gen/raftpb/raft.js';
 import { BackendOpenError, type Row } from '../../../storage/backend/backend.js';
@@ -120,12 +121,9 @@ export async function restoreSnapshot(options: SnapshotRestoreOptions): Promise<
   };
   logger.info('restoring snapshot', fields);
   const { path, isLmdb } = await sourceOf(options);
-  const source = await fs.open(path, { read: true });
-  try {
+  await withOpenFile(fs, path, { read: true }, async (source) => {
     await restoreFrom(source, isLmdb, { ...options, path });
-  } finally {
-    await source.close();
-  }
+  });
   logger.info('restored snapshot', fields);
 }
 
@@ -292,8 +290,7 @@ async function restoreLmdb(
   if (!skipsHashCheck) {
     await verifyTrailingHash(fs, options.path, (read) => report(options, read, total));
   }
-  const file = await BboltFile.open(fs, options.path);
-  try {
+  await readBboltFile(fs, options.path, async (file) => {
     const changes = await planOf(file, options);
     const rows = restoredRows(file, changes, {
       onProgress: ({ bytes }) => report(options, total - size + bytes, total),
@@ -301,9 +298,7 @@ async function restoreLmdb(
         logger.warn('skipped a bucket that no version of etcd uses', { name }),
     });
     await createLmdbDatabase(fs, path, withImportRecord(rows, options.importRecord));
-  } finally {
-    await file.close();
-  }
+  });
   await checkLmdbFile(fs, path, { leaves: true });
 }
 

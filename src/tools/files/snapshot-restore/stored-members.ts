@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { decodeMember, type Member } from '../../../member/membership/member.js';
 import { rowsOf } from '../../../storage/offline/database.js';
-import { openDatabase } from '../database/database.js';
+import { withDatabase } from '../database/database.js';
 
 /*
  * The members of a cluster as its snapshot records them. A restore takes their names and peer URLs
@@ -16,8 +16,7 @@ const DIGEST_CHARACTERS = 16;
  * @throws SyntaxError if one cannot be read
  */
 export async function storedMembers(fs: Fs, snapshot: string): Promise<Member[]> {
-  const database = await openDatabase(fs, snapshot);
-  const rows = await rowsOf(database, 'members').finally(() => database.close());
+  const rows = await withDatabase(fs, snapshot, (database) => rowsOf(database, 'members'));
   const members = rows.map(([, value]) => decodeMember(value.toString()));
   return members.filter(({ isLearner }) => !isLearner);
 }

@@ -2,7 +2,7 @@ import { quoteGo } from '../../../base/go-format.js';
 import { isErrno } from '../../../base/platform/errno.js';
 import { goErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
-import { WholeFile } from '../../../base/platform/files/whole-file.js';
+import { WholeFile, withOpenFile } from '../../../base/platform/files/whole-file.js';
 import { fileChunks } from '../../../storage/file-chunks.js';
 
 export interface EditCopyOptions {
@@ -50,8 +50,7 @@ async function copyInto(
   copy: WholeFile,
   onProgress: EditCopyOptions['onProgress'],
 ): Promise<void> {
-  const source = await fs.open(path, { read: true });
-  try {
+  await withOpenFile(fs, path, { read: true }, async (source) => {
     const size = await source.size();
     let copied = 0;
     for await (const chunk of fileChunks(source, size)) {
@@ -59,7 +58,5 @@ async function copyInto(
       copied += chunk.length;
       onProgress?.(copied, size);
     }
-  } finally {
-    await source.close();
-  }
+  });
 }

@@ -1,4 +1,5 @@
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
+import { withOpenFile } from '../../../base/platform/files/whole-file.js';
 import { META_MAGIC, META_VERSION, metaChecksum, metaFault } from '../../../storage/bbolt/meta.js';
 import { PAGE_HEADER_BYTES, PageKind } from '../../../storage/bbolt/page.js';
 import { META_FIELDS, readMetaRecord } from './meta-record.js';
@@ -21,14 +22,11 @@ export type ChangeableField = keyof typeof CHANGEABLE_FIELDS;
 
 /** Returns one result per meta page: why the page is invalid, or undefined if it is valid. */
 export async function metaFaults(fs: Fs, path: string): Promise<(string | undefined)[]> {
-  const file = await fs.open(path, { read: true });
-  try {
+  return withOpenFile(fs, path, { read: true }, async (file) => {
     const first = await readMeta(file, 0, 0);
     const second = await readMeta(file, 1, first.readUInt32LE(META_FIELDS.pageSize));
     return [metaFault(first), metaFault(second)];
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** The result of {@link updateMeta}. */

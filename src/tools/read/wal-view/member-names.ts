@@ -5,7 +5,7 @@ import { isUnusable } from '../../../member/replay/outcomes/stored-facts.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { ConfChangeType } from '../../../protocol/proto/gen/raftpb/raft.js';
 import { rowsOf } from '../../../storage/offline/database.js';
-import { openDatabase } from '../../files/database/database.js';
+import { withDatabase } from '../../files/database/database.js';
 
 /** Further members are shown by their ids. */
 const MAX_MEMBERS = 10_000;
@@ -26,8 +26,7 @@ export class MemberNames {
 
   async readDatabase(fs: Fs, path: string): Promise<void> {
     try {
-      const database = await openDatabase(fs, path);
-      const rows = await rowsOf(database, 'members').finally(() => database.close());
+      const rows = await withDatabase(fs, path, (database) => rowsOf(database, 'members'));
       for (const [, value] of rows) this.#learn(describedMember(value));
     } catch (error) {
       // A running member may be rewriting the page. Ids serve in place of names.

@@ -24,7 +24,7 @@ import {
   isLmdbFile,
   rowsOf,
 } from '../../../storage/offline/database.js';
-import { openDatabase } from '../../files/database/database.js';
+import { openDatabase, withDatabase } from '../../files/database/database.js';
 import { scanLeaves } from '../../files/database/scan-keys.js';
 import { openScratchBackend } from '../state/replayed-file.js';
 import { attempt, resultOf } from './examine-database.js';
@@ -227,9 +227,8 @@ export async function soundBuckets(
   { fs, path }: DatabaseView,
   buckets: readonly Bucket[],
 ): Promise<ReadonlyMap<Bucket, readonly Row[]> | undefined> {
-  const read = await attempt(async () => {
-    const database = await openDatabase(fs, path);
-    try {
+  const read = await attempt(() =>
+    withDatabase(fs, path, async (database) => {
       const found = new Map<Bucket, readonly Row[]>();
       for (const bucket of buckets) {
         // A bucket whose name is damaged cannot be found.
@@ -240,10 +239,8 @@ export async function soundBuckets(
         found.set(bucket, rows);
       }
       return found;
-    } finally {
-      await database.close();
-    }
-  });
+    }),
+  );
   return resultOf(read);
 }
 

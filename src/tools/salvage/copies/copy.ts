@@ -1,10 +1,9 @@
 import { provedByLogAfter } from '../../../member/replay/comparison/agreement.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import type { DatabaseView } from '../../../storage/offline/database.js';
-import { findBucket } from '../../../storage/offline/database.js';
+import { type DatabaseView, findBucket } from '../../../storage/offline/database.js';
 import { openKeyspace } from '../../../storage/offline/keyspace.js';
-import { openDatabase } from '../../files/database/database.js';
+import { openDatabase, withDatabase } from '../../files/database/database.js';
 import { type ExaminedDatabase, hasDiverged } from '../../replay/examination/examine-database.js';
 import { complementOf, type RevisionRanges } from '../context/revision-ranges.js';
 
@@ -93,10 +92,7 @@ export async function wholeCopy(
   source: Pick<Copy, 'name' | 'witness' | 'origin'>,
 ): Promise<Copy> {
   const { fault, agreement, verdict } = examined;
-  const database = await openDatabase(view.fs, view.path);
-  const { currentRevision, compactRevision } = await openKeyspace(database).finally(() =>
-    database.close(),
-  );
+  const { currentRevision, compactRevision } = await withDatabase(view.fs, view.path, openKeyspace);
   const buckets = verdict?.isSound === true ? verdict.checked.buckets : [];
   const [byChecksums, byLog] = [examined.checksumsProveAfter, provedByLogAfter(agreement)];
   const flaw = hasDiverged(examined) ? 'diverged' : 'damaged';

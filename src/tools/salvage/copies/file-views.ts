@@ -1,5 +1,6 @@
 import { basename } from 'node:path';
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
+import { withOpenFile } from '../../../base/platform/files/whole-file.js';
 import { LMDB_PAGE_BYTES } from '../../../storage/backend/lmdb-page.js';
 import { decodeMetaPage, encodeMetaPage } from '../../../storage/bbolt/meta.js';
 import { decodePageHeader, PAGE_BYTES, PAGE_HEADER_BYTES } from '../../../storage/bbolt/page.js';
@@ -65,8 +66,7 @@ interface FoundCommits {
  */
 export async function commitViews(fs: Fs, path: string): Promise<CommitViews> {
   const isLmdb = hasLmdbName(path);
-  const file = await fs.open(path, { read: true });
-  try {
+  return withOpenFile(fs, path, { read: true }, async (file) => {
     const first = isLmdb ? '' : decodeMetaPage(await file.read(0, PAGE_BYTES), 0);
     const usual = isLmdb ? LMDB_PAGE_BYTES : PAGE_BYTES;
     const pageBytes = typeof first === 'string' ? usual : first.pageBytes;
@@ -96,9 +96,7 @@ export async function commitViews(fs: Fs, path: string): Promise<CommitViews> {
         return { views: roots.map((root) => commit(metaPage(root, shape))), lastPut };
       },
     };
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /**

@@ -1,8 +1,9 @@
-import { BboltFile, type PageVisitor } from '../../../storage/bbolt/bbolt-file.js';
+import type { PageVisitor } from '../../../storage/bbolt/bbolt-file.js';
 import { decodeBranch } from '../../../storage/bbolt/branch.js';
 import { PageKind } from '../../../storage/bbolt/page.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import type { DatabaseView } from '../../../storage/offline/database.js';
+import { readBboltFile } from '../../files/bbolt/read-bbolt.js';
 
 /**
  * Whether a bbolt tree of keys that reads as sound has a leaf of another time, as the copy of a
@@ -16,8 +17,7 @@ export async function hasMixedPages(
   { fs, path }: DatabaseView,
   compacted: number,
 ): Promise<boolean> {
-  const file = await BboltFile.open(fs, path);
-  try {
+  return readBboltFile(fs, path, async (file) => {
     const bucket = await file.bucket('key');
     if (bucket === undefined) return false;
     // The first key of each page that a branch names, and that the walk has not reached yet.
@@ -39,7 +39,5 @@ export async function hasMixedPages(
       }
     }
     return false;
-  } finally {
-    await file.close();
-  }
+  });
 }

@@ -4,6 +4,7 @@ import { type OperationOptions, runStep } from '../../../base/operation.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { NoRoomError } from '../../../base/platform/files/no-room.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { withOpenFile } from '../../../base/platform/files/whole-file.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { TIMES_FILE } from '../../../storage/revision-times.js';
@@ -151,15 +152,13 @@ function partOf(name: string, directory: string | undefined): string | undefined
 /** Leaves holes for zeros, of which the last file of a WAL has up to 64 MB. */
 async function writeSparse(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
   await nodeFs.makeDirectory(dirname(path), { recursive: true, mode: 0o700 });
-  const file = await nodeFs.open(path, { write: true, create: true, truncate: true, mode: 0o600 });
-  try {
+  const opening = { write: true, create: true, truncate: true, mode: 0o600 };
+  await withOpenFile(nodeFs, path, opening, async (file) => {
     let size = 0;
     for await (const chunk of chunks) {
       if (!ZEROS.subarray(0, chunk.length).equals(chunk)) await file.write([chunk], size);
       size += chunk.length;
     }
     await file.truncate(size);
-  } finally {
-    await file.close();
-  }
+  });
 }

@@ -7,6 +7,7 @@
 
 import { toUtf8 } from '../../../../base/decode-text.js';
 import type { Fs } from '../../../../base/platform/files/fs.js';
+import { readBytes } from '../../../../base/platform/files/whole-file.js';
 import { ToolError } from '../../../../base/tool-error.js';
 import { replaceVariables } from '../../../pods/pod-spec.js';
 import type { Misreading, Place, SettingsFacts } from '../../start-facts.js';
@@ -84,12 +85,7 @@ export async function readSmallFile(fs: Fs, path: string): Promise<Buffer | unde
   }
   if (stat.size > MAX_FILE_BYTES)
     throw new ToolError('invalid-input', `${path} is larger than 1 MiB`);
-  const file = await fs.open(path, { read: true });
-  try {
-    return await file.read(0, stat.size);
-  } finally {
-    await file.close();
-  }
+  return readBytes(fs, path, stat.size);
 }
 
 /** Decodes a file of settings, and converts its line endings to `\n`. */
