@@ -151,12 +151,12 @@ const NAMED_ESCAPES: ReadonlyMap<number, string> = new Map([
 
 /** Compiled at its first use, because looking up the Unicode classes slows the start of commands. */
 const PRINTABLE = '^[\\p{L}\\p{M}\\p{N}\\p{P}\\p{S} ]*$';
-let printable: RegExp | undefined;
+let printablePattern: RegExp | undefined;
 
 /** Whether all characters of the text are printable according to Go's `unicode.IsPrint`. */
 export function isPrintable(text: string): boolean {
-  printable ??= new RegExp(PRINTABLE, 'u');
-  return printable.test(text);
+  printablePattern ??= new RegExp(PRINTABLE, 'u');
+  return printablePattern.test(text);
 }
 
 /** Quotes text or bytes like Go's `%q`, including the quotation marks. */
@@ -217,4 +217,9 @@ function runeLength(bytes: Uint8Array, at: number): number {
 
 function hex(value: number, width: number): string {
   return value.toString(16).padStart(width, '0');
+}
+
+/** Quotes an unprintable line: paths, member names and keys may contain control characters. */
+export function printable(line: string): string {
+  return isPrintable(line) ? line : quoteGo(line);
 }

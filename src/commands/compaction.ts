@@ -1,6 +1,6 @@
 import { boolFlag } from '../base/flags/declaration.js';
 import { clampToSafe, parseGoInt } from '../base/flags/flag-values.js';
-import { badArguments } from '../cli/exit.js';
+import { singleArgument } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
@@ -20,10 +20,7 @@ export default class Compaction extends ClientCommand<typeof FLAGS> {
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const [text] = input.positionals;
-    if (text === undefined || input.positionals.length !== 1) {
-      throw badArguments('compaction command needs 1 argument');
-    }
+    const text = singleArgument(input.positionals, 'compaction command needs 1 argument');
     // As in etcdctl, an argument that is not a number ends this command with the exit code 1,
     // although most commands exit with 128 for a bad argument.
     const revision = clampToSafe(parseGoInt(text, 10));

@@ -1,6 +1,7 @@
 import type { RestoreDestination } from '../../tools/backup/restore/restore.js';
 import type { RestoreRequest } from '../../tools/backup/restore/restore-backup.js';
 import { badArguments } from '../exit.js';
+import { givenFlags } from '../frame/args/flag-set.js';
 import { memberOf } from '../frame/bases/restore-command.js';
 import type { Context } from '../frame/connection/contexts-file.js';
 import { THIS_NODE } from '../frame/connection/static-pod.js';
@@ -58,9 +59,7 @@ export function restoreRequest(
     rebuildsNodes: withFiles,
     isChosenByTime: flags.time !== '',
     keyFlags: keyFlagsOf(flags),
-    sharedFlags: SHARED_FLAGS.flatMap((name) =>
-      given.has(name) ? `--${name}=${flags[name]}` : [],
-    ),
+    sharedFlags: givenFlags(input, SHARED_FLAGS),
     onWarning: warningsTo(terminal),
   };
 }

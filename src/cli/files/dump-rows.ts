@@ -5,6 +5,7 @@ import type { Row } from '../../storage/offline/database.js';
 import type { DecodedRow } from '../../tools/files/database/decode-row.js';
 import { JsonObject, jsonBytes } from '../output/go-json.js';
 import { enumName, leaseId } from '../output/go-text.js';
+import { permissionJson } from '../output/json-messages.js';
 
 /*
  * Formats the rows of a database file for `dump-db`: as text in the exact form of etcd's tool
@@ -110,12 +111,4 @@ function permissionText({ permType, key, rangeEnd }: Permission): string {
   if (key.length > 0) fields.push(`key:${quoteOctal(key)}`);
   if (rangeEnd.length > 0) fields.push(`range_end:${quoteOctal(rangeEnd)}`);
   return fields.join(' ');
-}
-
-function permissionJson({ permType, key, rangeEnd }: Permission): string {
-  return new JsonObject()
-    .number('permType', permType)
-    .bytes('key', key)
-    .bytes('range_end', rangeEnd)
-    .toString();
 }

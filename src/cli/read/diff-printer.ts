@@ -9,8 +9,7 @@ import { contentDiff } from '../output/change-text.js';
 import { leaseId } from '../output/go-text.js';
 import { type RecordFormat, recordFields, recordText } from '../output/key-records.js';
 import { mapped, writeOutput } from '../output/output.js';
-import type { ShownOptions } from '../output/shown-value.js';
-import { shownKey } from '../output/shown-value.js';
+import { type ShownOptions, shownKey } from '../output/shown-value.js';
 import type { AnswerPrinter } from '../sources/open-keys.js';
 
 interface DiffPrinterOptions {

@@ -4,7 +4,7 @@
  */
 
 import { valueFlag } from '../../base/flags/declaration.js';
-import { isPrintable, quoteGo } from '../../base/go-format.js';
+import { printable } from '../../base/go-format.js';
 import { shellWord } from '../../base/shell-word.js';
 import { type Finding, noteOf } from '../../tools/replay/examination/finding.js';
 import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
@@ -12,11 +12,6 @@ import type { MemberPlace } from '../../tools/replay/examination/member-files.js
 export const WAL_DIR_FLAG = {
   'wal-dir': valueFlag('string', '', 'WAL directory, if it is outside the data directory'),
 };
-
-/** Quotes an unprintable line: paths, member names and keys may contain control characters. */
-export function printable(line: string): string {
-  return isPrintable(line) ? line : quoteGo(line);
-}
 
 /** Returns the sentence that sends the user to `doctor` for the remedy. */
 export function adviceHint({ dataDirectory, walDirectory }: MemberPlace): string {

@@ -1,5 +1,6 @@
 import { type KeyText, keyBytes } from '../../base/bytes.js';
 import { counted } from '../../base/counted.js';
+import { printable } from '../../base/go-format.js';
 import { listText } from '../../base/list-text.js';
 import { shellWord } from '../../base/shell-word.js';
 import { shownKey } from '../../base/shown-key.js';
@@ -9,7 +10,6 @@ import {
   type NamedKey,
 } from '../../tools/replay/examination/key-grades.js';
 import type { SalvageFormat, SalvageReport } from '../../tools/salvage/salvage-member.js';
-import { printable } from './member-findings.js';
 
 /*
  * What `etcdkit salvage` prints: the report for people, with the counts of keys, the damage, the

@@ -5,13 +5,13 @@
  */
 
 import { argumentBytes } from '../../base/argument-bytes.js';
+import { printable } from '../../base/go-format.js';
 import { shellWord } from '../../base/shell-word.js';
 import { besideOf, salvageCommand } from '../../tools/doctor/advice.js';
 import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
 import type { Survivor, Survivors } from '../../tools/replay/examination/survivors.js';
 import { shownKey } from '../output/shown-value.js';
 import { table } from '../output/table-printer.js';
-import { printable } from './member-findings.js';
 
 const COLUMNS = ['DIRECTORY', 'MEMBER', 'COMMITTED', 'LAST ENTRY', 'TERM', 'PROBLEM'];
 

@@ -4,8 +4,7 @@
  * those keys. "Key" in this file never means a key of etcd.
  */
 
-import type { FlagValues } from '../../base/flags/declaration.js';
-import { valueFlag } from '../../base/flags/declaration.js';
+import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import type { DecryptionKeys, EncryptionKeys } from '../../tools/encryption/encryption-keys.js';
 import { badArguments } from '../exit.js';

@@ -1,6 +1,6 @@
 import { restoreWords } from '../../cli/backup/restore-words.js';
-import { badArguments } from '../../cli/exit.js';
 import { RESTORE_FLAGS } from '../../cli/files/member-flags.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { memberOf, RestoreCommand } from '../../cli/frame/bases/restore-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
@@ -32,10 +32,7 @@ export default class SnapshotRestore extends RestoreCommand {
     if (this.invocation.program === 'etcdctl') {
       this.terminal.error('Deprecated: Use `etcdutl snapshot restore` instead.\n\n');
     }
-    const [name] = positionals;
-    if (name === undefined || positionals.length !== 1) {
-      throw badArguments('snapshot restore requires exactly one argument');
-    }
+    const name = singleArgument(positionals, 'snapshot restore requires exactly one argument');
     this.checkFlags(flags);
     if (given.has('kubeadm') || given.has('static-pod')) {
       this.terminal.error(

@@ -3,7 +3,8 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { isStandardOutput } from '../../base/platform/files/places.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { withSnapshotHint } from '../../cli/cluster/snapshot-refusal.js';
-import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
+import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
@@ -47,10 +48,7 @@ export default class SnapshotSave extends ClientCommand {
   protected override readonly loggerName = 'client';
 
   protected override async execute({ positionals }: ParsedArguments): Promise<void> {
-    const [path] = positionals;
-    if (path === undefined || positionals.length !== 1) {
-      throw badArguments('snapshot save expects one argument <filename>');
-    }
+    const path = singleArgument(positionals, 'snapshot save expects one argument <filename>');
     await this.withSession(async (session) => {
       try {
         await this.#save(session, path);

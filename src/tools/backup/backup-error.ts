@@ -1,5 +1,5 @@
 import { isSystemError } from '../../base/platform/errno.js';
-import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import { goErrorText } from '../../base/platform/files/file-error-text.js';
 import { ToolError, type ToolErrorKind } from '../../base/tool-error.js';
 import { DatabaseChangedError, isDatabaseDamage } from '../../storage/offline/database.js';
 import { DatabaseRowError } from '../../storage/offline/row-error.js';
@@ -36,8 +36,7 @@ export function backupError(error: unknown): unknown {
     error instanceof SnapshotChecksumError;
   if (isDamage) return failure('failed', error.message, error);
   if (!isSystemError(error)) return error;
-  const text = fileErrorText(error.syscall ?? 'open', error.path ?? '', error);
-  return failure('io', text, error);
+  return failure('io', goErrorText(error), error);
 }
 
 function failure(kind: ToolErrorKind, message: string, cause: unknown): ToolError {

@@ -4,7 +4,7 @@
  */
 
 import { counted } from '../../base/counted.js';
-import { humanizeBytes, isPrintable, quoteGo } from '../../base/go-format.js';
+import { humanizeBytes, printable } from '../../base/go-format.js';
 import { listText } from '../../base/list-text.js';
 import { type Colours, NO_COLOURS } from '../../base/platform/colours.js';
 import { OTHER_FLAGS, startCommand } from './advice.js';
@@ -68,13 +68,13 @@ export function reportText(
   ];
   const fitted = (text: string): readonly string[] => {
     const [head = ''] = /^(\d+\. | *- | *)/.exec(text) ?? [];
-    const parts = breakLines(safe(text.slice(head.length)), head.length);
+    const parts = breakLines(printable(text.slice(head.length)), head.length);
     return parts.map((part, at) => (at === 0 ? head : ' '.repeat(head.length)) + part);
   };
   const shown = lines.flatMap((line) => {
     if (typeof line === 'string') return fitted(line);
     // A command stays on one line, so that it can be pasted, and so does a line of a chart.
-    const parts = line.colour === 'cyan' ? [safe(line.text)] : fitted(line.text);
+    const parts = line.colour === 'cyan' ? [printable(line.text)] : fitted(line.text);
     return parts.map((part) => colours[line.colour](part));
   });
   return `${shown.join('\n').trimEnd()}\n`;
@@ -83,11 +83,6 @@ export function reportText(
 /** Returns the remarks about data directories that are no reason for a verdict. */
 export function directoryNotes({ directories }: Facts): readonly string[] {
   return directories.flatMap(({ notes = [] }) => notes);
-}
-
-/** Quotes an unprintable line: member names and keys may contain control characters. */
-function safe(line: string): string {
-  return isPrintable(line) ? line : quoteGo(line);
 }
 
 /** Returns the chart and the past incidents, which are numbered after the verdicts. */

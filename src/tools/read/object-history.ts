@@ -17,11 +17,11 @@ import { isJoined } from '../sources/abilities.js';
 import { gapAround, knownKey, revisionBefore } from '../sources/gaps.js';
 import { type HistoryRequest, type KeyChange, keyHistory } from '../sources/key-history.js';
 import { findMatches, selectChanges, selectKeys } from '../sources/selected-objects.js';
-import type { SourceRange } from '../sources/source.js';
 import {
   type KeySource,
   prefixRange,
   type SourceChange,
+  type SourceRange,
   type SourceRevisions,
 } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';

@@ -141,11 +141,7 @@ export class Session {
   ): Promise<Client> {
     const name = contextIn(endpoints);
     if (name !== undefined) return (await this.#ofContext(name)).client(undefined, exitCode);
-    try {
-      return await this.#open({ ...this.#shared, endpoints });
-    } catch (error) {
-      throw callFailure(error, exitCode);
-    }
+    return this.#open({ ...this.#shared, endpoints }, exitCode);
   }
 
   /**
@@ -226,11 +222,7 @@ export class Session {
    * @throws CommandFailure
    */
   async clientThrough(connector: Connector): Promise<Client> {
-    try {
-      return await this.#open({ ...this.#shared, endpoints: this.endpoints, connector });
-    } catch (error) {
-      throw callFailure(error, ExitCode.BadConnection);
-    }
+    return this.#open({ ...this.#shared, endpoints: this.endpoints, connector });
   }
 
   /** The TLS settings that the flags ask for. */
@@ -258,22 +250,23 @@ export class Session {
     // If this session's context is read-only and the destination is one of its own endpoints, the
     // new client must refuse writes too.
     const guard = this.endpoints.includes(endpoint) ? limits.guard : undefined;
-    try {
-      return await this.#open({ ...limits, ...access, guard, endpoints: [endpoint] });
-    } catch (error) {
-      throw callFailure(error, ExitCode.BadConnection);
-    }
+    return this.#open({ ...limits, ...access, guard, endpoints: [endpoint] });
   }
 
   async #open(
     options: InternalClientOptions & { readonly endpoints: readonly string[] },
+    exitCode: number = ExitCode.BadConnection,
   ): Promise<Client> {
-    const shared = this.#sharedClients?.get(options);
-    const client = shared ?? new Client(options);
-    this.#clients.set(client, options.endpoints);
-    if (shared === undefined) await client.authenticate();
-    else await this.#sharedClients?.logIn(shared);
-    return client;
+    try {
+      const shared = this.#sharedClients?.get(options);
+      const client = shared ?? new Client(options);
+      this.#clients.set(client, options.endpoints);
+      if (shared === undefined) await client.authenticate();
+      else await this.#sharedClients?.logIn(shared);
+      return client;
+    } catch (error) {
+      throw callFailure(error, exitCode);
+    }
   }
 
   /**

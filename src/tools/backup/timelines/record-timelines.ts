@@ -2,8 +2,7 @@ import { StoreError } from '../../stores/store.js';
 import { amendManifest } from '../catalog.js';
 import { hasLostEnd, type Inventory, withManifestFields } from '../inventory.js';
 import { type Manifest, ManifestError } from '../manifest.js';
-import type { Chain } from '../segments/chain.js';
-import { furthestOf } from '../segments/chain.js';
+import { type Chain, furthestOf } from '../segments/chain.js';
 import {
   earlierTimelines,
   recordedBranch,

@@ -1,3 +1,4 @@
+import { startsWith } from '../../../base/bytes.js';
 import { prefixRange, type SourceRange } from '../../sources/source.js';
 
 /**
@@ -42,8 +43,4 @@ export class KeyMap {
   sourceKey(key: Buffer): Buffer {
     return Buffer.concat([this.prefix, key.subarray(this.destinationPrefix.length)]);
   }
-}
-
-function startsWith(key: Buffer, prefix: Buffer): boolean {
-  return prefix.equals(key.subarray(0, prefix.length));
 }

@@ -3,8 +3,7 @@
 import { counted } from '../../../base/counted.js';
 import { timeText } from '../log-state.js';
 import { ESSENTIAL_READINGS, READING_NAMES, READINGS } from '../series/readings.js';
-import type { MemberSeries, MetricsHistory } from '../series/series.js';
-import { GAP_STEPS } from '../series/series.js';
+import { GAP_STEPS, type MemberSeries, type MetricsHistory } from '../series/series.js';
 import type { PrometheusApi } from './api.js';
 import { type Feed, PEERS, targetOf } from './discovery.js';
 

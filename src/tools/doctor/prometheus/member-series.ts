@@ -5,8 +5,7 @@
 
 import { ToolError } from '../../../base/tool-error.js';
 import { READING_NAMES, READINGS, type Reading } from '../series/readings.js';
-import type { MemberSeries, Series } from '../series/series.js';
-import { readingsOf } from '../series/series.js';
+import { type MemberSeries, readingsOf, type Series } from '../series/series.js';
 import type { Grid, PrometheusApi, Row } from './api.js';
 import { byMember, type Feed, HAS_LEADER, namesOf, SERVER_ID, targetOf } from './discovery.js';
 import { labelName, labelNames, oneOf } from './selector.js';

@@ -6,14 +6,11 @@
 
 import { counted } from '../../../base/counted.js';
 import { humanizeBytes } from '../../../base/go-format.js';
+import { DAY, HOUR, MINUTE } from '../../../base/period.js';
 import type { Facts } from '../facts.js';
 import { answering } from '../member-state.js';
 import { increase, type MetricsWindow, total } from '../series/metrics.js';
 import type { LoggedMember } from '../slowness-facts.js';
-
-const MINUTE = 60_000;
-const HOUR = 60 * MINUTE;
-const DAY = 24 * HOUR;
 
 /** Growth is steady if its rates in this many parts of a period differ by at most `MAX_SPREAD`. */
 const PARTS = 3;

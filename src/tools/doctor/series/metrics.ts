@@ -146,10 +146,9 @@ export interface Tail {
  * Returns the tail of a histogram since the server started, over all its labels.
  * @param seconds the tail begins at the first bucket limit that is not below this
  */
-export function tailOf(samples: Samples, name: string, seconds: number, label = ''): Tail {
+export function tailOf(samples: Samples, name: string, seconds: number): Tail {
   const upTo = new Map<number, number>();
   for (const [key, value] of samplesOf(samples, `${name}_bucket`)) {
-    if (!key.includes(label)) continue;
     upTo.set(bucketLimit(key), (upTo.get(bucketLimit(key)) ?? 0) + value);
   }
   const all = upTo.get(Number.POSITIVE_INFINITY) ?? 0;

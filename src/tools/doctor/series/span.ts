@@ -100,6 +100,7 @@ export class Span {
 
 /** Returns the position of the last point up to a time, or -1. */
 export function positionAt({ times }: Series, time: number): number {
+  // The test is negated so that an unknown time (NaN) has no point.
   return firstIndex(times, (each) => !(each <= time)) - 1;
 }
 

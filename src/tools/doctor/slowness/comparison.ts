@@ -6,8 +6,7 @@ import { type Period, spanOf } from '../series/runs.js';
 import type { Series } from '../series/series.js';
 import { SIGNAL_IDS, SIGNALS, type SignalId, type Values, valuesBy } from '../series/signals.js';
 import { Span } from '../series/span.js';
-import type { Scene, Witness } from './causes/scene.js';
-import { unsyncedSince } from './causes/scene.js';
+import { type Scene, unsyncedSince, type Witness } from './causes/scene.js';
 import { groupBy } from './digest/time-slots.js';
 
 const PLOTTED_POINTS = 60;

@@ -101,12 +101,8 @@ export async function checkFile(
  * Checks a database like {@link checkFile}. Returns a phrase such as `is damaged: ...`, or
  * undefined if the database is sound.
  */
-export async function damagePhrase(
-  fs: Fs,
-  path: string,
-  onProgress?: VerifyProgress,
-): Promise<string | undefined> {
-  return damageText(await checkFile(fs, path, onProgress));
+export async function damagePhrase(fs: Fs, path: string): Promise<string | undefined> {
+  return damageText(await checkFile(fs, path));
 }
 
 /** Like {@link damagePhrase}, for a file that has already been checked. */

@@ -10,12 +10,12 @@ import {
   DatabaseChangedError,
   findBucket,
   isDatabaseDamage,
+  rowsOf,
 } from '../../../storage/offline/database.js';
 import { openKeyspace, type UserKeyOf } from '../../../storage/offline/keyspace.js';
 import { DatabaseRowError } from '../../../storage/offline/row-error.js';
 import { readDatabase } from '../database/database.js';
 import { pageProgress } from '../database/file-hash.js';
-import { bucketRows } from './restore-source.js';
 import { RestoreError } from './restore-target.js';
 import type { RowChanges, SettingRows } from './restored-rows.js';
 
@@ -44,8 +44,8 @@ export async function restoreMemberDatabase(fs: Fs, options: MemberDatabaseOptio
   try {
     await readDatabase(fs, from, async (database) => {
       const { userKeyOf, currentRevision } = await openKeyspace(database);
-      const meta = await bucketRows(database, 'meta');
-      const changes = plan({ meta, auth: await bucketRows(database, 'auth') }, currentRevision);
+      const meta = await rowsOf(database, 'meta');
+      const changes = plan({ meta, auth: await rowsOf(database, 'auth') }, currentRevision);
       const source = new ChangedDatabase(database, changes, userKeyOf, options.onProgress);
       // A restore repairs nothing, so what was known about imported rows still holds.
       const record = await readImportRecord(fs, from);

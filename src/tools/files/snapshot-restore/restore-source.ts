@@ -1,8 +1,7 @@
 import { basename, dirname, join } from 'node:path';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { chooseDatabase, OWN_DATABASE } from '../../../member/database-choice/choose-database.js';
-import type { Bucket, Row } from '../../../storage/backend/backend.js';
-import { type Database, findBucket, isLmdbFile } from '../../../storage/offline/database.js';
+import { isLmdbFile } from '../../../storage/offline/database.js';
 import { appliedIndexOf } from '../database/applied-index.js';
 import { databasePath } from '../database/database.js';
 import { refuseUnusedDatabase } from '../database/unused-database.js';
@@ -53,15 +52,4 @@ async function requireCurrent(fs: Fs, path: string): Promise<void> {
     undefined,
     `restore from ${own}`,
   );
-}
-
-/**
- * Returns all rows of a small bucket.
- * @throws DatabaseDamage
- */
-export async function bucketRows(database: Database, name: Bucket): Promise<Row[]> {
-  const rows: Row[] = [];
-  const bucket = await findBucket(database, name);
-  if (bucket !== undefined) for await (const batch of bucket.rows()) rows.push(...batch);
-  return rows;
 }

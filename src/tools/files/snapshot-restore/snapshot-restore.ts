@@ -11,7 +11,7 @@ import { createLmdbDatabase } from '../../../storage/backend/lmdb-builder.js';
 import { checkLmdbFile } from '../../../storage/backend/lmdb-file-check.js';
 import { LmdbFileError } from '../../../storage/backend/lmdb-page.js';
 import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
-import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
+import type { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { PageUse } from '../../../storage/bbolt/page-use.js';
 import type { ConfState } from '../../../storage/conf-state.js';
 import type { ImportRecord } from '../../../storage/import-record.js';
@@ -226,23 +226,18 @@ async function restoreBbolt(
   await placeSnapshot(source, path, { ...options, onProgress }, () =>
     checkBbolt(fs, path, (name) => !isReplacedBucket(name), signal),
   );
-  const copy = await BboltFile.open(fs, path);
-  let amendment: Parameters<typeof amendBboltFile>[2];
-  try {
+  const amendment = await readBboltFile(fs, path, async (copy) => {
     const { replaced, lastKeyRow } = await planOf(copy, options);
-    amendment = {
+    return {
       replaced: await withAllBuckets(copy, replaced),
       ...(lastKeyRow === undefined ? {} : { appended: { bucket: 'key', row: lastKeyRow } }),
     };
-  } finally {
-    await copy.close();
-  }
+  });
   await amendBboltFile(fs, path, amendment);
   // The bucket `key` is large, and was checked above. At most a last row has been added to it
   // since, so reading that row is enough.
   await checkBbolt(fs, path, (name) => name !== 'key', signal);
-  const amended = await BboltFile.open(fs, path);
-  await latestRevision(amended).finally(() => amended.close());
+  await readBboltFile(fs, path, latestRevision);
 }
 
 /**

@@ -2,8 +2,7 @@ import { type KeyText, keyText } from '../../../base/bytes.js';
 import { isOneKey } from '../../../base/range-bounds.js';
 import { demandedRevision, MAX_KEYS } from '../../../member/replay/outcomes/known-keys.js';
 import type { TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import type { Operation } from '../../../protocol/proto/requests/writes.js';
-import { forEachWrite } from '../../../protocol/proto/requests/writes.js';
+import { forEachWrite, type Operation } from '../../../protocol/proto/requests/writes.js';
 
 /**
  * Guesses from the log alone whether a conditional write succeeded. It is needed where an old entry

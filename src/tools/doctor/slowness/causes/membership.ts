@@ -3,8 +3,7 @@
 import { sum } from '../../series/numbers.js';
 import { spanOf } from '../../series/runs.js';
 import { RESTART_MILLIS } from '../digest/severity.js';
-import type { Detector, Explanation } from './scene.js';
-import { MINOR_SHARE, shareOf } from './scene.js';
+import { type Detector, type Explanation, MINOR_SHARE, shareOf } from './scene.js';
 import { clockText, durationText, namesText } from './wording.js';
 
 /** Requests pile up until the leader steps down, and while the new member catches up. */

@@ -105,14 +105,14 @@ export function sampleOf({ seconds, first, last }: MetricsWindow, start = 0): Se
   ]);
 }
 
-/** Returns the span from the start of a process, when all counters were zero, to one of its points. */
-export function totalsOf({ times, readings }: Series, position = -1): Span {
+/** Returns the span from the start of a process, when all counters were zero, to its last point. */
+export function totalsOf({ times, readings }: Series): Span {
   const columns = READING_NAMES.map((name) => [
     name,
-    [READINGS[name].isCounter ? 0 : null, readings[name]?.at(position) ?? null],
+    [READINGS[name].isCounter ? 0 : null, readings[name]?.at(-1) ?? null],
   ]);
-  const start = 1000 * (readings.startTime?.at(position) ?? Number.NaN);
-  const end = times.at(position) ?? Number.NaN;
+  const start = 1000 * (readings.startTime?.at(-1) ?? Number.NaN);
+  const end = times.at(-1) ?? Number.NaN;
   // Without a start that lies before the end there are still counts and means, but no rates.
   const ends = [start < end ? start : Number.NaN, end];
   return new Span({ times: ends, readings: Object.fromEntries(columns) }, 0, 1);
