@@ -19,7 +19,8 @@ export function recallCertificate(der: Buffer): Certificate {
   const key = der.toString('latin1');
   const known = certificates.get(key);
   if (known !== undefined) return known;
-  const certificate = parseCertificate(der);
+  // `der` may be a slice of a message or of Node's pool, all of which would stay in memory with it.
+  const certificate = parseCertificate(Buffer.alloc(der.length, der));
   certificates.set(key, certificate);
   cachedBytes += key.length;
   for (const oldest of certificates.keys()) {

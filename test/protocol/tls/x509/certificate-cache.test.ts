@@ -19,3 +19,10 @@ it('keeps many usual certificates, but only a few large ones', async () => {
   for (let end = 0; end < 20; end++) large(end);
   expect(usual(0)).not.toBe(first);
 });
+
+it('keeps none of the memory around a certificate', async () => {
+  const { certificate } = new TestAuthority(await tempDir()).issue('any');
+  const [{ raw } = expect.unreachable()] = parseCertificates(Buffer.from(certificate));
+  const inPool = Buffer.concat([raw], 64 * 1024).subarray(0, raw.length);
+  expect(recallCertificate(inPool).raw.buffer.byteLength).toBe(raw.length);
+});
