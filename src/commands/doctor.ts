@@ -88,11 +88,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
       (sessionInput, work) => this.withSession(work, sessionInput),
       async (connection) => {
         const { session } = connection;
-        const options = connectionOptions(connection, {
-          hasLogin: session.flags.user !== '' || session.flags['auth-jwt-token'] !== '',
-          metricsUrls: flags['metrics-urls'],
-          environment: terminal.environment,
-        });
+        const options = connectionOptions(connection, flags['metrics-urls'], terminal);
         const endpoints = await endpointsOf(targets, session.endpoints, start, options.access);
         // Files alone may be of any cluster, whatever context the environment names.
         const usesContext = endpoints.length > 0 || flags.prometheus !== '';

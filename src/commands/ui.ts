@@ -176,7 +176,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       // The clients of one examination are closed after it.
       const own = session.another();
       const examination = await examineSource(opened, kind, {
-        ...connectionOptions({ session: own, flagNames: given, guesses: [] }, { environment }),
+        ...connectionOptions({ session: own, flagNames: given, guesses: [] }, [], this.terminal),
         endpoints,
         past,
         isPastNamed: past.logs !== undefined || flags.prometheus !== '',

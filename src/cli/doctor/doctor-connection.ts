@@ -4,7 +4,6 @@
  * the certificates from a member's settings.
  */
 
-import type { ClusterAccess } from '../../tools/doctor/collect/examined-server.js';
 import type { ExaminationOptions } from '../../tools/doctor/examination/run-examination.js';
 import {
   type GuessedEndpoint,
@@ -13,6 +12,7 @@ import {
 } from '../../tools/doctor/own-connection.js';
 import type { SettingsFacts } from '../../tools/doctor/start-facts.js';
 import type { Session } from '../frame/connection/session.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
 import { connectionFlags } from '../write/undo-command.js';
 
 /** The flags that take the connection from the manifest of a static pod. */
@@ -87,7 +87,8 @@ export async function withDoctorConnection<Input extends CommandLine>(
  */
 export function connectionOptions(
   { session, flagNames, guesses }: DoctorConnection,
-  access: Pick<ClusterAccess, 'environment' | 'hasLogin' | 'metricsUrls'>,
+  metricsUrls: readonly string[],
+  { environment }: Terminal,
 ): Pick<ExaminationOptions, 'connectionFlags' | 'access' | 'guesses' | 'backups'> {
   const backups = session.context?.backups;
   // Each command in the advice gets its own `--endpoints`, with the members that answer.
@@ -103,7 +104,9 @@ export function connectionOptions(
       // earlier on a server that they can use.
       connectMillis: Math.max(session.flags['dial-timeout'], session.flags['command-timeout']),
       tls: session.tls,
-      ...access,
+      hasLogin: session.flags.user !== '' || session.flags['auth-jwt-token'] !== '',
+      metricsUrls,
+      environment,
     },
   };
 }
