@@ -1,4 +1,6 @@
+import { X509Certificate } from 'node:crypto';
 import { expect, it } from 'vitest';
+import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { parseCertificates } from '../../../../src/protocol/tls/key-pair.js';
 import { recallCertificate } from '../../../../src/protocol/tls/x509/certificate-cache.js';
 import { TestAuthority } from '../../../support/certificates.js';
@@ -25,4 +27,15 @@ it('keeps none of the memory around a certificate', async () => {
   const [{ raw } = expect.unreachable()] = parseCertificates(Buffer.from(certificate));
   const inPool = Buffer.concat([raw], 64 * 1024).subarray(0, raw.length);
   expect(recallCertificate(inPool).raw.buffer.byteLength).toBe(raw.length);
+});
+
+it('drops an old certificate for a new one, but keeps a recent one', async () => {
+  const authority = new TestAuthority(await tempDir());
+  const issue = () => new X509Certificate(authority.issue('any').certificate).raw;
+  const minute = (count: number) => nodeClock.monotonicMillis() + count * 60_000;
+  const [old, recent] = [issue(), issue()];
+  const first = [recallCertificate(old, minute(0)), recallCertificate(recent, minute(2))];
+  recallCertificate(issue(), minute(6));
+  expect(recallCertificate(recent, minute(6))).toBe(first[1]);
+  expect(recallCertificate(old, minute(6))).not.toBe(first[0]);
 });
