@@ -4,6 +4,7 @@ import { type Figure, plainFigure } from '../figures/results.js';
 import type { ServerKind } from '../harness/options.js';
 import type { BenchParts } from '../harness/parts.js';
 import { MEBIBYTE } from '../harness/rounds.js';
+import type { ServerProgram } from '../harness/server-process.js';
 import { ROLES, type Role } from './aged-process.js';
 import { AgeingLoad, TURN_CYCLES } from './ageing-load.js';
 import { type Growth, growthOf, sum } from './growth.js';
@@ -49,12 +50,18 @@ interface Run {
  */
 export async function ageingFigures(parts: BenchParts, probe: string): Promise<Figure[]> {
   const runs = new Map<ServerKind, Run>();
+  // V8 compiles a function only after many calls, so code still grows after the warm-up.
+  const nodeFlags = parts.options.isInterpreted ? ['--max-opt=0'] : [];
+  const tool = (kind: ServerKind, name: 'etcd' | 'etcdkit'): ServerProgram => {
+    const { command, args } = parts.tool(kind, name);
+    return { command, args: kind === 'ours' ? [...nodeFlags, ...args] : args };
+  };
   const age = (kind: ServerKind): Promise<void> =>
     parts.attempt(`${kind}, ageing`, async () => {
       const site = new Site({
         directory: join(parts.directory, `${kind}-ageing`),
-        etcd: parts.tool(kind, 'etcd'),
-        ours: kind === 'ours' ? { etcdkit: parts.tool(kind, 'etcdkit'), probe } : undefined,
+        etcd: tool(kind, 'etcd'),
+        ours: kind === 'ours' ? { etcdkit: tool(kind, 'etcdkit'), probe } : undefined,
         generations: Number.POSITIVE_INFINITY,
         snapshotCount: SNAPSHOT_COUNT,
       });

@@ -3,6 +3,7 @@
  * answers what is left: `bytes` or `objects`.
  */
 const { isMap, isSet } = require('node:util').types;
+const { setFlagsFromString } = require('node:v8');
 const { isMainThread } = require('node:worker_threads');
 
 function bytes() {
@@ -43,12 +44,22 @@ globalThis.countByKind = (all) => {
   return Object.fromEntries(counts);
 };
 
+/**
+ * V8 compacts a page only once it is mostly empty. Until then the holes add up to megabytes, which
+ * look like growth for many minutes.
+ */
+function collectAndCompact() {
+  setFlagsFromString('--compact-on-every-full-gc');
+  globalThis.gc();
+  setFlagsFromString('--no-compact-on-every-full-gc');
+}
+
 if (isMainThread && process.channel !== undefined) {
   process.on('message', (question) => {
     globalThis.gc();
     // Sockets and buffers are released by callbacks that run after a collection.
     setImmediate(async () => {
-      globalThis.gc();
+      collectAndCompact();
       process.send(await { bytes, objects }[question]());
     });
   });
