@@ -49,6 +49,7 @@ const TOOLS = {
     'tools/replay/examination/later-changes.ts',
     'tools/replay/state',
   ],
+  listing: ['tools/backup/listing/list-backups.ts'],
   backup: ['tools/backup/making', 'tools/backup/retention', 'tools/backup/metrics'],
   history: [
     'tools/backup/reading',
