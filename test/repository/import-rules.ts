@@ -174,6 +174,24 @@ export const TOOL_FOLDERS: readonly string[] = [
   'library',
 ];
 
+/** The only files of `src/tools/backup` that other folders import. See docs/ARCHITECTURE.md. */
+export const BACKUP_ENTRY_FILES: readonly string[] = [
+  'making/back-up.ts',
+  'making/due-backup.ts',
+  'making/follow-cluster.ts',
+  'listing/list-backups.ts',
+  'listing/backup-status.ts',
+  'retention/policy.ts',
+  'retention/prune.ts',
+  'restore/check-backups.ts',
+  'restore/restore-backup.ts',
+  'restore/restore.ts',
+  'restore/recovered-snapshot.ts',
+  'reading/store-reader.ts',
+  'reading/chain-reader.ts',
+  'backup-error.ts',
+];
+
 export function folderOf(path: string): string | undefined {
   return /^src\/([^/]+)\//.exec(path)?.[1];
 }

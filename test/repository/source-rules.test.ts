@@ -1,6 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { FOLDER_IMPORTS, folderOf, PART_IMPORTS, partOf, TOOL_FOLDERS } from './import-rules.js';
+import {
+  BACKUP_ENTRY_FILES,
+  FOLDER_IMPORTS,
+  folderOf,
+  PART_IMPORTS,
+  partOf,
+  TOOL_FOLDERS,
+} from './import-rules.js';
 import {
   fileImports,
   folderImports,
@@ -150,6 +157,15 @@ describe('the source files', () => {
         .map(({ target }) => `${path} imports ${target}`),
     );
     expect(upward).toEqual([]);
+  });
+
+  it('outside tools/backup import only its entry files', () => {
+    const folder = 'src/tools/backup/';
+    const imported = files
+      .filter((file) => !isBelow(file, [folder]))
+      .flatMap(({ imports }) => imports.filter(({ target }) => target.startsWith(folder)))
+      .map(({ target }) => target.slice(folder.length));
+    expect(new Set(imported)).toEqual(new Set(BACKUP_ENTRY_FILES));
   });
 
   it('of the server use no tools but those for backups and for the backlog of a standby', () => {
