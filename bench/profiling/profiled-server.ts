@@ -1,6 +1,6 @@
 /**
  * Starts our server without the command-line program. It is bundled without minification, so that
- * CPU profiles show the function names. bench/profiling/profile-summary.ts finds the source files through
+ * CPU profiles show the function names. profile-summary.ts finds the source files through
  * esbuild's comments.
  */
 import { readFileSync } from 'node:fs';
