@@ -102,12 +102,12 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
         'backup run requires --to=DIRECTORY (or --to=s3://BUCKET/PREFIX, --to=-) and takes no arguments';
       throw badArguments(message);
     }
-    this.requireFormat();
+    const format = this.requireFormat();
     const retention = retentionOf(flags);
     const schedule = scheduleOf(flags.schedule);
     checkCombinations(flags, retention !== undefined);
     offerNativeCrc32c(loadNativeCrc32c);
-    const { terminal, format } = this;
+    const { terminal } = this;
     const options: Omit<BackupRequest, 'origin'> = {
       destination: destinationOf(flags, context, terminal),
       compression: compressionOf(flags.compression),

@@ -9,7 +9,7 @@ import type { Compression } from './compression-kind.js';
 import { zstdCompressor } from './zstd-library.js';
 
 /*
- * Compresses snapshots and segments with gzip or zstd, and decompresses gzip. `unpacking/zstd.ts`
+ * Compresses snapshots and segments with gzip or zstd, and decompresses gzip. `zstd.ts`
  * decompresses zstd.
  */
 
