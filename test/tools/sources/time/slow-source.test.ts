@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { ClusterSource } from '../../../../src/tools/sources/cluster-source.js';
@@ -14,6 +15,8 @@ it('a read that takes long after the times have arrived is not taken for a wrong
   });
   const good = await cluster.put('/k', 'good');
   passed += 600_000;
+  // A member reads the wall clock for its requests only once in a millisecond of real time.
+  await sleep(3);
   await cluster.put('/k', 'bad');
   const moment = { millis: nodeClock.wallMillis() - 300_000, ageMillis: 300_000 };
   const source = new ClusterSource({ client: cluster.client, name: 'cluster' });
