@@ -1,5 +1,4 @@
-import { loadCLibrary } from '../../base/platform/c-library.js';
-import { trimHeapWhenIdle } from '../../base/platform/process/heap-trimmer.js';
+import { startHeapTrimmer } from '../../base/platform/process/heap-trimmer.js';
 import { nameProcess } from '../../base/platform/process/process-name.js';
 import { tuneRuntime } from '../../base/platform/process/tune-runtime.js';
 import type { ProgramName } from '../frame/catalog/programs.js';
@@ -11,11 +10,8 @@ import { exitAs, processServeHost } from './serve-host.js';
  */
 export async function serveAndExit(argv: readonly string[], program: ProgramName): Promise<never> {
   nameProcess('etcd');
-  // Native calls into the C library, which only some systems offer. They are used below to give
-  // unused memory back to the system.
-  const calls = await loadCLibrary();
+  await startHeapTrimmer();
   tuneRuntime();
   const { runServe } = await import('../../server/serve.js');
-  if (calls !== undefined) trimHeapWhenIdle(calls);
   return exitAs(await runServe(argv, processServeHost(program)));
 }
