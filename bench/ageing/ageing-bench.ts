@@ -45,8 +45,8 @@ interface Run {
 }
 
 /**
- * Ages a site of each kind, at the same time, and reports what has grown in the second half. The
- * first half is the warm-up, in which code is compiled and caches fill.
+ * Ages a site of each kind, at the same time, and reports what has grown in the second half of a
+ * run. A warm-up comes before the run, because code is compiled and caches fill for a long time.
  */
 export async function ageingFigures(parts: BenchParts, probe: string): Promise<Figure[]> {
   const runs = new Map<ServerKind, Run>();
@@ -68,7 +68,10 @@ export async function ageingFigures(parts: BenchParts, probe: string): Promise<F
       try {
         await site.start();
         using load = new AgeingLoad(site, SEED, CALL_MILLIS);
-        runs.set(kind, await run(site, load, parts, kind));
+        const { warmUpMinutes, minutes } = parts.options;
+        const tell = (text: string): void => parts.progress(`ageing: ${kind}, ${text}`);
+        await run(site, load, warmUpMinutes, (text) => tell(`warm-up, ${text}`));
+        runs.set(kind, await run(site, load, Math.max(minutes, LEAST_PERIODS), tell));
         const failures = load.mostlyFailed();
         // etcd's proxy fails some kinds of calls if authentication is on.
         if (kind === 'ours' && failures.length > 0) throw new Error(failures.join('\n'));
@@ -84,24 +87,26 @@ export async function ageingFigures(parts: BenchParts, probe: string): Promise<F
 async function run(
   site: Site,
   load: AgeingLoad,
-  { options, progress }: BenchParts,
-  kind: ServerKind,
+  periods: number,
+  progress: (text: string) => void,
 ): Promise<Run> {
   const series = new Map<string, number[]>();
+  const earlierConnections = load.connections;
   const started = performance.now();
-  for (let period = 1; period <= Math.max(options.minutes, LEAST_PERIODS); period++) {
+  for (let period = 1; period <= periods; period++) {
     for (let round = 0; round < PERIOD.rounds; round++) await runRound(load);
     await load.settle();
     const samples = await sample(site);
     for (const [title, value] of samples) series.set(title, [...(series.get(title) ?? []), value]);
-    progress(`ageing: ${kind}, minute ${period}: ${JSON.stringify(Object.fromEntries(samples))}`);
+    progress(`minute ${period}: ${JSON.stringify(Object.fromEntries(samples))}`);
     await sleepUntil(started + period * PERIOD.millis);
   }
   for (const [name, { succeeded, failed, lastFailure }] of load.tallies) {
     const failures = failed === 0 ? '' : `, ${failed} failed, the last with: ${lastFailure}`;
-    progress(`ageing: ${kind}, ${name}: ${succeeded} done${failures}`);
+    progress(`${name}: ${succeeded} done${failures}`);
   }
-  return { connections: load.connections, minutes: (performance.now() - started) / 60_000, series };
+  const connections = load.connections - earlierConnections;
+  return { connections, minutes: (performance.now() - started) / 60_000, series };
 }
 
 async function runRound(load: AgeingLoad): Promise<void> {

@@ -32,6 +32,7 @@ export interface BenchOptions {
   readonly rows: string;
   /** Length of the workload `ageing`. */
   readonly minutes: number;
+  readonly warmUpMinutes: number;
   /** Whether the aged programs run without V8's compilers. */
   readonly isInterpreted: boolean;
   readonly jsonFile: string | undefined;
@@ -66,6 +67,7 @@ Measures this server and a real etcd side by side, with the same load, on the sa
   --objects N      keys, and uncompacted revisions, for footprint (default 15000)
   --rows PATTERN   commands for footprint, such as 'history|revert' (default: all)
   --minutes N      length of ageing, at least 4 (default 30)
+  --warm-up N      minutes of the same load before that (default: as many as --minutes)
   --interpreted    age our programs without V8's compilers, whose code can hide a small leak
   --json FILE      write all results there, too
   --profile DIR    write a CPU profile of our server for each workload to DIR, and a summary
@@ -96,6 +98,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
       rounds: { type: 'string', default: '15' },
       objects: { type: 'string', default: '15000' },
       rows: { type: 'string', default: '' },
+      'warm-up': { type: 'string' },
       interpreted: { type: 'boolean', default: false },
       minutes: { type: 'string', default: '30' },
       json: { type: 'string' },
@@ -121,6 +124,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
     rounds: positive('rounds', values.rounds),
     objects: positive('objects', values.objects),
     rows: values.rows,
+    warmUpMinutes: positive('warm-up', values['warm-up'] ?? values.minutes),
     isInterpreted: values.interpreted,
     minutes: positive('minutes', values.minutes),
     jsonFile: values.json,
