@@ -204,6 +204,9 @@ describeReleases('the long past of a real etcd', ['main', 6, 4, 5], (release) =>
       runLine('etcdkit', [...question, ...source, ...PATIENT_FLAGS]);
     const expected = `${(await diff(`--from=${file}`, `--to=${file}`)).stdout}`;
     expect(expected).toContain('/app/large/8');
+    // etcd 3.4 copies its buffer of recent writes for each read, and drops that buffer only at the
+    // second commit after the writes. The snapshot has forced one commit, and this forces another.
+    await root.maintenance.hash();
     const bytes = await allocatedBytes(history.etcd, async () => {
       const { stdout } = await diff(`--endpoints=${history.etcd.endpoint}`, '--user=reader:secret');
       expect(`${stdout}`.replaceAll(history.etcd.endpoint, file)).toBe(expected);
