@@ -29,6 +29,8 @@ describeReleases('a probe loads few of the values', [6], (release) => {
       await client.kv.txn({ success: keys.map((key) => operation.put({ key, value: VALUE })) });
     }
     await change(client, '/k/kube/namespaces/default=', '/other=1', '/other=2', '/other=3');
+    // This makes etcd commit these writes now, and not while a test counts its allocations.
+    await client.maintenance.hash();
   });
 
   afterAll(async () => {
