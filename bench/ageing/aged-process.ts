@@ -21,10 +21,19 @@ export interface ProcessPlan {
   readonly endpoint: string | undefined;
 }
 
+/** A heap after a garbage collection. */
+export interface HeapBytes {
+  /** Objects and buffers. */
+  readonly live: number;
+  /** The part of {@link live} that V8 has compiled. */
+  readonly code?: number;
+  /** The room that V8 keeps for new objects. */
+  readonly young?: number;
+}
+
 interface Remains {
-  /** Of objects and buffers. */
-  readonly bytes: number;
-  /** Their numbers, by class. */
+  readonly bytes: HeapBytes;
+  /** The numbers of objects, by class. */
   readonly objects: Readonly<Record<string, number>>;
 }
 

@@ -27,9 +27,12 @@ const SNAPSHOT_COUNT = 1000;
 const CALL_MILLIS = 10_000;
 const SEED = 1;
 
-/** The first collects the garbage. */
+const HEAP_PARTS = [
+  { title: 'live heap', part: 'live', isBytes: true },
+  { title: 'compiled code', part: 'code', isBytes: true },
+  { title: 'young generation', part: 'young', isBytes: true },
+] as const;
 const MEASURES = [
-  { title: 'live heap', read: measures.liveBytes, isBytes: true },
   { title: 'anonymous memory', read: measures.anonymousBytes, isBytes: true },
   { title: 'descriptors', read: measures.descriptors, isBytes: false },
   { title: 'threads', read: measures.threads, isBytes: false },
@@ -128,14 +131,23 @@ function sleepUntil(millis: number): Promise<void> {
 /** The members count by their mean, because what the leader holds moves between them. */
 async function sample(site: Site): Promise<Map<string, number>> {
   const samples = new Map<string, number>();
-  for (const { title, read } of MEASURES) {
+  const { processes } = site;
+  const record = (title: string, byProcess: readonly (number | undefined)[]): void => {
     for (const role of ROLES) {
-      const processes = site.processes.filter(({ plan }) => plan.role === role);
-      const found = await Promise.all(processes.map((process) => read(process, site)));
-      const values = found.filter((value) => value !== undefined);
+      const values = processes.flatMap(({ plan }, index) =>
+        plan.role === role ? (byProcess[index] ?? []) : [],
+      );
       if (values.length > 0) samples.set(titleOf(role, title), sum(values) / values.length);
     }
-    if (read === measures.liveBytes) await sleep(TRIM_MILLIS);
+  };
+  const heaps = await Promise.all(processes.map((each) => measures.collectGarbage(each, site)));
+  for (const { title, part } of HEAP_PARTS) {
+    const sizes = heaps.map((heap) => heap[part]);
+    record(title, sizes);
+  }
+  await sleep(TRIM_MILLIS);
+  for (const { title, read } of MEASURES) {
+    record(title, await Promise.all(processes.map((each) => read(each, site))));
   }
   return samples;
 }
@@ -155,7 +167,7 @@ function figuresOf(runs: ReadonlyMap<ServerKind, Run>): Figure[] {
     figure('  connections', '', ({ connections }) => [connections]),
   ];
   for (const role of ROLES) {
-    for (const { title: measure, isBytes } of MEASURES) {
+    for (const { title: measure, isBytes } of [...HEAP_PARTS, ...MEASURES]) {
       const title = titleOf(role, measure);
       if (![...runs.values()].some(({ series }) => series.has(title))) continue;
       const secondHalf = ({ series }: Run): readonly number[] => {

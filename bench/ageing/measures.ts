@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { globSync } from 'tinyglobby';
 import { memoryOf } from '../harness/server-process.js';
-import type { AgedProcess } from './aged-process.js';
+import type { AgedProcess, HeapBytes } from './aged-process.js';
 import type { Site } from './site.js';
 
 /** Everything in `tmp`, and what has a name for unfinished files elsewhere. */
@@ -11,15 +11,14 @@ const TEMPORARY_PATH = /^tmp\/.|[./](tmp|part|partial)\b|\/source-/;
 /** Each returns undefined for a process that has no such thing. */
 export type Measure = (process: AgedProcess, site: Site) => Promise<number | undefined>;
 
-/** Collects the garbage. Returns the bytes that remain in the heap, with Node's buffers. */
-export const liveBytes: Measure = async (process, site) => {
+export async function collectGarbage(process: AgedProcess, site: Site): Promise<HeapBytes> {
   const { probe, endpoint } = process.plan;
   if (probe !== undefined || endpoint === undefined) return process.ask('bytes');
   const { body } = await site.http(endpoint, { path: '/debug/pprof/heap?gc=1&debug=1' });
   const bytes = /^# HeapAlloc = (\d+)$/m.exec(body)?.[1];
   if (bytes === undefined) throw new Error(`no heap profile: ${body}`);
-  return Number(bytes);
-};
+  return { live: Number(bytes) };
+}
 
 export const anonymousBytes: Measure = async (process) => memoryOf(process.requirePid()).anonymous;
 

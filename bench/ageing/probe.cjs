@@ -3,12 +3,15 @@
  * answers what is left: `bytes` or `objects`.
  */
 const { isMap, isSet } = require('node:util').types;
-const { setFlagsFromString } = require('node:v8');
+const { getHeapCodeStatistics, getHeapSpaceStatistics, setFlagsFromString } = require('node:v8');
 const { isMainThread } = require('node:worker_threads');
 
 function bytes() {
   const { heapUsed, external } = process.memoryUsage();
-  return heapUsed + external;
+  const { code_and_metadata_size, bytecode_and_metadata_size } = getHeapCodeStatistics();
+  const code = code_and_metadata_size + bytecode_and_metadata_size;
+  const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
+  return { live: heapUsed + external, code, young: young.space_size };
 }
 
 /** Asks V8 for all objects, which takes a fraction of the time of a heap snapshot. */
