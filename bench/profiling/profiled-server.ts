@@ -15,7 +15,7 @@ if (parsed.kind === 'exit') {
   process.exit(parsed.code);
 }
 
-tuneRuntime();
+await tuneRuntime();
 const quiet = (): void => undefined;
 const loud = (message: string, fields?: unknown): void => console.error(message, fields);
 const logger: Logger = {

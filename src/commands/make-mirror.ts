@@ -64,6 +64,7 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
       input.positionals,
       'make-mirror takes one destination argument',
     );
+    if (!flags.once && !flags.verify) await this.invocation.tuneForLongRun?.();
     if (!isTracked(flags)) return this.#connected(endpoint, flags, (run) => this.#copy(run, flags));
     checkTrackingFlags(flags, input);
     const prefixes = prefixesOf(flags);

@@ -4,7 +4,6 @@ import { keyText } from '../base/bytes.js';
 import { errorMessage } from '../base/errors.js';
 import { valueFlag } from '../base/flags/declaration.js';
 import { prefixRange } from '../base/key-range.js';
-import { startHeapTrimmer } from '../base/platform/process/heap-trimmer.js';
 import { isLatest } from '../base/recovery-target.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { connectionOptions } from '../cli/doctor/doctor-connection.js';
@@ -221,7 +220,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
   }
 
   async #serveUntilInterrupted(server: PageServer, view: string, name: string): Promise<void> {
-    await startHeapTrimmer();
+    await this.invocation.tuneForLongRun?.();
     try {
       const stopped = once(abortedBySignals(), 'abort');
       const url = server.url + view;

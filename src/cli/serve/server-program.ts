@@ -1,4 +1,3 @@
-import { startHeapTrimmer } from '../../base/platform/process/heap-trimmer.js';
 import { nameProcess } from '../../base/platform/process/process-name.js';
 import { tuneRuntime } from '../../base/platform/process/tune-runtime.js';
 import type { ProgramName } from '../frame/catalog/programs.js';
@@ -10,8 +9,7 @@ import { exitAs, processServeHost } from './serve-host.js';
  */
 export async function serveAndExit(argv: readonly string[], program: ProgramName): Promise<never> {
   nameProcess('etcd');
-  await startHeapTrimmer();
-  tuneRuntime();
+  await tuneRuntime();
   const { runServe } = await import('../../server/serve.js');
   return exitAs(await runServe(argv, processServeHost(program)));
 }

@@ -1,6 +1,5 @@
 import { offerNativeCrc32c } from '../../base/crc32c.js';
 import { valueFlag } from '../../base/flags/declaration.js';
-import { startHeapTrimmer } from '../../base/platform/process/heap-trimmer.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import { contextOf, onlyStoreOf } from '../../cli/backup/backup-context.js';
 import { destinationOf } from '../../cli/backup/backup-destination.js';
@@ -86,7 +85,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     this.requireFormat();
     const retention = retentionOf(flags);
     offerNativeCrc32c(loadNativeCrc32c);
-    await startHeapTrimmer();
+    await this.invocation.tuneForLongRun?.();
     await this.withSession((session) =>
       followCluster(session, {
         destination: destinationOf(flags, context, this.terminal),

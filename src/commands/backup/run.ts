@@ -137,6 +137,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       } else {
         const onFailure = (error: unknown, retryMillis?: number): void =>
           terminal.error(retryText(error, retryMillis));
+        await this.invocation.tuneForLongRun?.();
         await backUpOnSchedule({ ...options, origin }, { schedule, onFailure }).catch(failBackup);
       }
     });

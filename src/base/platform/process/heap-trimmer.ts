@@ -1,19 +1,10 @@
-import { type CCalls, loadCLibrary } from '../c-library.js';
+import type { CCalls } from '../c-library.js';
 import { onCollection } from './collections.js';
 
 /** Time after a garbage collection in which V8 frees the dead buffers, in ms. */
 const SETTLE_MILLIS = 1000;
 /** The process is idle if its event loop was busy for less than this share of that time. */
 const IDLE_SHARE = 0.2;
-
-let isStarted = false;
-
-/** For a program that runs for months. Does nothing where the C library cannot be called. */
-export async function startHeapTrimmer(): Promise<void> {
-  const calls = await loadCLibrary();
-  if (calls !== undefined && !isStarted) trimHeapWhenIdle(calls);
-  isStarted = true;
-}
 
 /**
  * Returns the C library's free memory to the system when an idle second follows a full garbage

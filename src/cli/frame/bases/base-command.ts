@@ -31,6 +31,11 @@ export interface Invocation {
   readonly batch?: BatchContext | undefined;
   /** oclif's configuration. Absent if the command was started without oclif; see `hasShortcut`. */
   readonly config?: Config;
+  /**
+   * Keeps the memory of a command low that may run for months. This changes the whole process for
+   * good, so it is absent where the command shares one: in a batch, or in another program.
+   */
+  readonly tuneForLongRun?: (() => Promise<void>) | undefined;
 }
 
 /** What the commands of a batch have in common. */

@@ -1,5 +1,4 @@
 import type { Flags } from '../../../base/flags/declaration.js';
-import { startHeapTrimmer } from '../../../base/platform/process/heap-trimmer.js';
 import type { ProxyHost, ProxyStartError } from '../../../server/proxy/proxy-host.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { logsForTerminal, processNotifier } from '../../serve/serve-host.js';
@@ -21,7 +20,7 @@ export abstract class ProxyCommand<Declared extends Flags> extends BaseCommand<D
   /** Starts a proxy and never returns. @throws CommandFailure if the proxy cannot start */
   protected async serve(start: (host: ProxyHost) => Promise<unknown>): Promise<never> {
     const { environment, errorIsTerminal, out, error } = this.terminal;
-    await startHeapTrimmer();
+    await this.invocation.tuneForLongRun?.();
     try {
       await start({
         environment,

@@ -32,6 +32,7 @@ export interface Dispatcher {
   readonly program: ProgramName;
   /** The commands of all programs, for help pages and completion. */
   readonly commands: ManifestCommands;
+  readonly tuneForLongRun?: Invocation['tuneForLongRun'];
   /** @throws UnknownCommandError */
   find(argv: readonly string[]): FoundCommand;
   /** @param argv the command line without the command words */
@@ -82,6 +83,7 @@ function invocationOf(
     runLine: (line, lineTerminal, context) =>
       runCommandLine(dispatcher, line, lineTerminal, context),
     batch,
+    tuneForLongRun: batch === undefined ? dispatcher.tuneForLongRun : undefined,
   };
 }
 

@@ -20,16 +20,23 @@ import { describeCommand, loadPlugins, ownError } from './plugins.js';
 /**
  * Lets oclif load the program and its plugins and run a command line, then ends the process.
  * @param plugins the value of ETCDKIT_PLUGINS
+ * @param closeCache saves the compiled code, before V8's flags change
  */
 export async function runWithOclif(
   program: ProgramName,
   argv: readonly string[],
   plugins: string,
+  closeCache: () => void,
 ): Promise<void> {
   prepareStreams();
+  const tuneForLongRun = async (): Promise<void> => {
+    const { tuneHeap } = await import('../../../base/platform/process/tune-runtime.js');
+    closeCache();
+    await tuneHeap();
+  };
   let dispatcher: OclifDispatcher;
   try {
-    dispatcher = new OclifDispatcher(program, await loadConfig(plugins));
+    dispatcher = new OclifDispatcher(program, await loadConfig(plugins), tuneForLongRun);
     await dispatcher.init(argv);
   } catch (error) {
     return exitAfterFlush(reportFailure(ownError(error), processTerminal, wantsDebug(argv)));
@@ -75,11 +82,13 @@ async function loadConfig(pluginNames: string): Promise<Config> {
 class OclifDispatcher implements Dispatcher {
   readonly program: ProgramName;
   readonly commands: ManifestCommands;
+  readonly tuneForLongRun: () => Promise<void>;
   readonly #config: Config;
   readonly #tree: CommandNode;
 
-  constructor(program: ProgramName, config: Config) {
+  constructor(program: ProgramName, config: Config, tuneForLongRun: () => Promise<void>) {
     this.program = program;
+    this.tuneForLongRun = tuneForLongRun;
     this.#config = config;
     this.commands = Object.fromEntries(
       config.commands.map((command) => [command.id, describeCommand(command)]),

@@ -28,7 +28,7 @@ const PACKING_COMMANDS = /^(backup|snapshot):/;
 
 /** `node --enable-source-maps` has an effect only on Node's own loader, which takes no cache. */
 const cache = process.sourceMapsEnabled ? undefined : new CompileCache(DIST);
-let isServer = false;
+let isCacheClosed = false;
 
 /** Runs the program under one of its names, then ends the process. */
 export async function start(program: ProgramName): Promise<void> {
@@ -43,9 +43,7 @@ export async function start(program: ProgramName): Promise<void> {
   const ids = COMMAND_IDS[program];
   const id = likelyCommand(ids, argv);
   if (PACKING_COMMANDS.test(id)) widenThreadPool();
-  process.once('exit', (code) => {
-    if (!isServer) cache?.save(code === 0 ? id : `${id} failed`);
-  });
+  process.once('exit', (code) => closeCache(code === 0 ? id : `${id} failed`));
   // Node.js loads plugins, and they must get the same classes as the program.
   const usedCache = plugins === '' ? cache : undefined;
   if (usedCache !== undefined && SHORTCUT_IDS.includes(id)) {
@@ -54,18 +52,24 @@ export async function start(program: ProgramName): Promise<void> {
   }
   const loaded = await withShellAndHome(async () => loadPart('commands', usedCache));
   const { runWithOclif } = loaded as typeof oclifProgram;
-  return runWithOclif(program, argv, plugins);
+  return runWithOclif(program, argv, plugins, () => closeCache(`${id} started`));
 }
 
 /** Loads the server, for the program `etcd` and the command `serve`. */
 export function loadServer(): typeof serverProgram {
   honourNohup();
   const loaded = loadPart('server', cache) as typeof serverProgram;
-  // Save now and not at the exit. A server changes V8's flags, and V8 would refuse the code that is
-  // saved after that.
-  cache?.save('serve');
-  isServer = true;
+  closeCache('serve');
   return loaded;
+}
+
+/**
+ * Saves the compiled code for this kind of run, once. A process that changes V8's flags must do so
+ * first, because V8 would refuse the code that is saved after that.
+ */
+function closeCache(run: string): void {
+  if (!isCacheClosed) cache?.save(run);
+  isCacheClosed = true;
 }
 
 /**
