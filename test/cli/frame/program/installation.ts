@@ -2,6 +2,7 @@ import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'nod
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { binaryPath } from '../../../support/binary.js';
+import { PATIENCE_MILLIS } from '../../../support/patience.js';
 import { makeTempDir } from '../../../support/temp-dir.js';
 
 /** A project that has installed a copy of the built program, oclif and the example plugin. */
@@ -52,6 +53,7 @@ export async function install(): Promise<Installation> {
       const { stdout, stderr, exitCode } = await execa(process.execPath, [program, ...argv], {
         ...options,
         stripFinalNewline: false,
+        timeout: PATIENCE_MILLIS,
       });
       return { stdout, stderr, exitCode };
     },

@@ -1,10 +1,11 @@
 import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { readManifest } from '../../../../src/cli/frame/catalog/manifest.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
 import { PATIENT_FLAGS } from '../../../support/patience.js';
+import { runLine } from '../../../support/run-command.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { type Installation, install } from './installation.js';
 
@@ -84,6 +85,53 @@ describe('the shortcut', () => {
   });
 });
 
+const TUNED = 77;
+
+/** Ends a command with the exit code {@link TUNED} as soon as it sizes V8's heap. */
+async function runUntilTuned(line: string) {
+  const hook = `
+    const v8 = require('node:v8'), set = v8.setFlagsFromString;
+    v8.setFlagsFromString = (flag) => {
+      set(flag);
+      if (flag.startsWith('--semi-space')) process.exit(${TUNED});
+    };`;
+  const argv = line.replaceAll('ETCD', etcd.endpoint).replace('DIR', await tempDir());
+  return installed.run(argv.split(' '), {
+    NODE_OPTIONS: `--require=${installed.write('until-tuned.cjs', hook)}`,
+  });
+}
+
+describe('the heap', () => {
+  const ACCESS = ['--endpoints=ETCD', ...PATIENT_FLAGS].join(' ');
+
+  it.each([
+    'gateway start --endpoints=ETCD --listen-addr=127.0.0.1:0',
+    'grpc-proxy start --endpoints=ETCD --listen-addr=127.0.0.1:0',
+    `backup follow --to=DIR ${ACCESS}`,
+    `backup run --to=DIR --schedule=@daily ${ACCESS}`,
+    `make-mirror ETCD --prefix=from/ --dest-prefix=to/ ${ACCESS}`,
+    `ui ${ACCESS}`,
+  ])('is tuned for %s', async (line) => {
+    expect(await runUntilTuned(line)).toMatchObject({ exitCode: TUNED });
+  });
+
+  it.each([
+    `backup run --to=DIR ${ACCESS}`,
+    `make-mirror ETCD --prefix=from/ --dest-prefix=to/ --once ${ACCESS}`,
+  ])('is left alone by %s', async (line) => {
+    expect(await runUntilTuned(line)).toMatchObject({ exitCode: 0 });
+  });
+
+  it('of another program is left alone by a command that runs in it', async () => {
+    const observe = vi.spyOn(PerformanceObserver.prototype, 'observe');
+    onTestFinished(() => observe.mockRestore());
+    const addresses = ['--endpoints=127.0.0.1:1', `--listen-addr=${etcd.endpoint}`];
+    const { stderr } = await runLine('etcdkit', ['gateway', 'start', ...addresses]);
+    expect(String(stderr)).toContain('address already in use');
+    expect(observe).not.toHaveBeenCalled();
+  });
+});
+
 describe('the compile cache', () => {
   function entries() {
     const directory = join(installed.modules, 'etcdkit/dist/compile-cache');
@@ -100,9 +148,11 @@ describe('the compile cache', () => {
     ]) {
       expect(await installed.run(argv)).toMatchObject({ exitCode: 0, stderr: '' });
     }
+    const line = 'gateway start --endpoints=ETCD --listen-addr=127.0.0.1:0';
+    expect(await runUntilTuned(line)).toMatchObject({ exitCode: TUNED });
   }
 
-  it('is written once, although a server changes the flags of V8', async () => {
+  it('is written once, although servers and long commands change the flags of V8', async () => {
     await runEachPart();
     const first = entries();
     expect(first).not.toEqual([]);
