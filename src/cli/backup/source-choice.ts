@@ -12,8 +12,8 @@ import { callFailure, type Session } from '../frame/connection/session.js';
 
 /*
  * Chooses the member that `backup run` and `backup follow` take a snapshot from.
- * `tools/files/snapshots/snapshot-source.ts` makes the choice. This file gives it the command's connections,
- * and turns the failure of each endpoint into a message and an exit code.
+ * `tools/files/snapshots/snapshot-source.ts` makes the choice. This file gives it the command's
+ * connections, and turns the failure of each endpoint into a message and an exit code.
  */
 
 /** Time limit for reading the metrics of a member. */

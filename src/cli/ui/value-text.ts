@@ -1,4 +1,4 @@
-import { isPlainObject } from '../../base/plain-value.js';
+import { isPlainObject, parseJson } from '../../base/plain-value.js';
 import { plainText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../../tools/decoding/decode-value.js';
@@ -48,12 +48,7 @@ function withEscapedReturns(value: Buffer): string | undefined {
  * would round large numbers and drop repeated names.
  */
 function indentedJson(text: string): string {
-  if (!/^[[{][^\n]*\n?$/.test(text)) return text;
-  try {
-    JSON.parse(text);
-  } catch {
-    return text;
-  }
+  if (!/^[[{][^\n]*\n?$/.test(text) || parseJson(text) === undefined) return text;
   let depth = 0;
   const line = (change: number): string => {
     depth += change;

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { parseJson } from '../../base/plain-value.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { readWhole, replaceFile } from '../../base/platform/files/whole-file.js';
 import { DataDirectoryError } from '../../member/bootstrap/directories.js';
@@ -71,12 +72,7 @@ export function recordedTarget(
 }
 
 function parseRecord(text: string): JoinRecord | undefined {
-  let record: Partial<Record<keyof JoinRecord, unknown>> | null;
-  try {
-    record = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  const record = parseJson(text) as Partial<Record<keyof JoinRecord, unknown>> | null | undefined;
   const fits = (value: unknown, pattern: RegExp): boolean =>
     value === undefined || (typeof value === 'string' && pattern.test(value));
   const isValid =

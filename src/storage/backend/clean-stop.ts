@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { readBytes } from '../../base/platform/files/whole-file.js';
+import { readBytes, withOpenFile } from '../../base/platform/files/whole-file.js';
 import { LMDB_PAGE_BYTES, META_PAGES } from './lmdb-page.js';
 
 /** Name of the file that records a clean stop. It is stored next to the database. */
@@ -16,13 +16,10 @@ const RECORD_NAME = 'clean-stop';
 async function fingerprint(fs: Fs, path: string): Promise<string | undefined> {
   const changed = await fs.changedMillis?.(path);
   if (changed === undefined) return undefined;
-  const file = await fs.open(path, { read: true });
-  try {
+  return withOpenFile(fs, path, { read: true }, async (file) => {
     const head = await file.read(0, META_PAGES * LMDB_PAGE_BYTES);
     return `${await file.size()} ${changed} ${crc32c(head)}\n`;
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 function recordPath(path: string): string {
@@ -35,12 +32,8 @@ function recordPath(path: string): string {
 export async function recordCleanStop(fs: Fs, path: string): Promise<void> {
   const record = await fingerprint(fs, path);
   if (record === undefined) return;
-  const file = await fs.open(recordPath(path), { write: true, create: true, truncate: true });
-  try {
-    await file.write([Buffer.from(record)], 0);
-  } finally {
-    await file.close();
-  }
+  const opening = { write: true, create: true, truncate: true };
+  await withOpenFile(fs, recordPath(path), opening, (file) => file.write([Buffer.from(record)], 0));
 }
 
 /** Returns whether the database is unchanged since a clean stop. */

@@ -2,6 +2,7 @@ import { dirname } from 'node:path';
 import { errorMessage } from '../../base/errors.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { SyncFile } from '../../base/platform/files/sync-file.js';
+import { withOpenFile } from '../../base/platform/files/whole-file.js';
 import { Writeback } from '../../base/platform/files/writeback.js';
 import { BackendOpenError, type RowBatch, type RowSource } from './backend.js';
 import { removeCleanStop } from './clean-stop.js';
@@ -122,12 +123,9 @@ export function hasRightPageCounts(path: string): boolean {
  * @throws ErrnoException ENOSPC if the disk is full
  */
 async function requireSpace(fs: Fs, path: string): Promise<void> {
-  const file = await fs.open(path, { write: true });
-  try {
+  await withOpenFile(fs, path, { write: true }, async (file) => {
     await file.write([Buffer.alloc(TRANSACTION_BYTES)], await file.size());
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Reads the rows of the next transaction while LMDB's thread commits the previous one. */
@@ -175,10 +173,5 @@ export async function removeLmdbLock(fs: Fs, path: string): Promise<void> {
 }
 
 export async function syncFile(fs: Fs, path: string): Promise<void> {
-  const file = await fs.open(path, { read: true, write: true });
-  try {
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await withOpenFile(fs, path, { read: true, write: true }, (file) => file.sync());
 }

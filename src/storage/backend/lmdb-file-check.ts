@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { errorMessage } from '../../base/errors.js';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import { withOpenFile } from '../../base/platform/files/whole-file.js';
 import { BackendOpenError } from './backend.js';
 import { decodeTableList } from './format-record.js';
 import { LeafCursor } from './lmdb-leaf.js';
@@ -65,12 +66,9 @@ export async function checkLmdbFile(
     const stat = await fs.stat(path);
     if (stat === undefined || (stat.size === 0 && !stat.isDirectory)) return false;
     if (stat.isDirectory) throw new BackendOpenError(path, 'it is a directory');
-    const file = await fs.open(path, { read: true, write: true });
-    try {
-      await new LmdbFileChecker(path, file, stat.size).check(options);
-    } finally {
-      await file.close();
-    }
+    await withOpenFile(fs, path, { read: true, write: true }, (file) =>
+      new LmdbFileChecker(path, file, stat.size).check(options),
+    );
     return true;
   } catch (error) {
     if (error instanceof BackendOpenError) throw error;

@@ -1,5 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { withOpenFile } from '../../base/platform/files/whole-file.js';
 import { RecordType } from '../wal/record-types.js';
 import { parseSegmentName } from '../wal/segment-name.js';
 import { SegmentWindow } from '../wal/segment-window.js';
@@ -78,13 +79,10 @@ export async function isLogFile(fs: Fs, path: string): Promise<boolean> {
   if (/\.wal(\.broken)?$/.test(path)) return true;
   // Opening a pipe would wait for its writer.
   if (stat.size === 0) return false;
-  const file = await fs.open(path, { read: true });
-  try {
+  return withOpenFile(fs, path, { read: true }, async (file) => {
     const frame = await SegmentWindow.forHead(file, stat.size).read(0);
     return frame.kind === 'record' && frame.type === RecordType.Crc;
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 async function requireSegment(fs: Fs, path: string): Promise<void> {

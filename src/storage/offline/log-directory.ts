@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import { withOpenFile } from '../../base/platform/files/whole-file.js';
 import { sleep } from '../../base/platform/time/real-timers.js';
 import { SnapError } from '../snap/snap-error.js';
 import { decodeSnapshotFile, type RaftSnapshot } from '../snap/snapshot-file.js';
@@ -33,13 +34,10 @@ export function snapDirectoryOf(dataDirectory: string): string {
  * @throws SnapError, ErrnoException
  */
 export async function readSnapshotFile(fs: Fs, path: string): Promise<RaftSnapshot> {
-  const file = await fs.open(path, { read: true });
-  try {
+  return withOpenFile(fs, path, { read: true }, async (file) => {
     const bytes = await file.read(0, Math.min(await file.size(), MAX_SNAPSHOT_BYTES));
     return decodeSnapshotFile(bytes, path);
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /**

@@ -8,10 +8,7 @@ import { parallelTasks } from '../../base/platform/process/thread-pool.js';
 import type { Compression } from './compression-kind.js';
 import { zstdCompressor } from './zstd-library.js';
 
-/*
- * Compresses snapshots and segments with gzip or zstd, and decompresses gzip. `zstd.ts`
- * decompresses zstd.
- */
+/* Compresses with gzip or zstd, and decompresses gzip. `zstd.ts` decompresses zstd. */
 
 /** Number of bytes that are compressed at once. */
 export const BLOCK_BYTES = 1024 * 1024;

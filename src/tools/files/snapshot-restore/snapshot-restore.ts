@@ -121,9 +121,9 @@ export async function restoreSnapshot(options: SnapshotRestoreOptions): Promise<
   };
   logger.info('restoring snapshot', fields);
   const { path, isLmdb } = await sourceOf(options);
-  await withOpenFile(fs, path, { read: true }, async (source) => {
-    await restoreFrom(source, isLmdb, { ...options, path });
-  });
+  await withOpenFile(fs, path, { read: true }, (source) =>
+    restoreFrom(source, isLmdb, { ...options, path }),
+  );
   logger.info('restored snapshot', fields);
 }
 
