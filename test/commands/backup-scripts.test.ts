@@ -92,6 +92,15 @@ it('a job that tags every backup is told that its policy does not apply', async 
   );
 });
 
+it('an invalid tag is refused before the password is asked for', async () => {
+  const access = ['--endpoints=127.0.0.1:1', '--user=root'];
+  expect(await run(BackupRun, `--to=${await tempDir()}`, '--tag=bad tag', ...access)).toEqual({
+    exitCode: 128,
+    stdout: '',
+    stderr: expect.stringContaining('invalid --tag "bad tag"'),
+  });
+});
+
 it('the other commands take the names that backup list prints', async () => {
   const { store, early, late } = await twoBackups();
   const path = join(store, early.name);

@@ -28,6 +28,7 @@ import {
   backUp,
   backUpOnSchedule,
   streamBackup,
+  validTags,
 } from '../../tools/backup/making/back-up.js';
 
 const FLAGS = {
@@ -105,6 +106,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     const format = this.requireFormat();
     const retention = retentionOf(flags);
     const schedule = scheduleOf(flags.schedule);
+    const tags = validTags(flags.tag);
     checkCombinations(flags, retention !== undefined);
     offerNativeCrc32c(loadNativeCrc32c);
     const { terminal } = this;
@@ -112,7 +114,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       destination: destinationOf(flags, context, terminal),
       compression: compressionOf(flags.compression),
       retention,
-      tags: flags.tag,
+      tags,
       metricsFile: flags['metrics-file'],
       environment: terminal.environment,
       abortable: undoneBySignals,

@@ -9,7 +9,6 @@ import { doubtFailure } from '../doubt.js';
 import { type Manifest, v2Warning } from '../manifest.js';
 import { recordOutcome } from '../metrics/outcome-recorder.js';
 import { checkedSnapshot, packed } from '../snapshot-stream.js';
-import { validTags } from '../tags.js';
 import { type Destination, type DestinationOptions, openDestination } from './destination.js';
 import { type BackupEvent, type BackupJob, type BackupResult, makeBackup } from './make-backup.js';
 import { checkSnapshotFile } from './snapshot-import.js';
@@ -17,6 +16,7 @@ import type { TimeClues } from './snapshot-time.js';
 
 /* Full backups for `backup run` and the exported tools: once, on a schedule, or as a stream. */
 
+export { validTags } from '../tags.js';
 export type { BackupEvent, DestinationOptions };
 
 /** An unpacked copy of a snapshot file, which nobody else changes. */
@@ -116,8 +116,7 @@ export async function streamBackup(
 }
 
 async function open(run: BackupRequest): Promise<OpenRun> {
-  const tags = validTags(run.tags ?? []);
-  return { ...run, tags, ...(await recordingFailure(run, openDestination(run.destination))) };
+  return { ...run, ...(await recordingFailure(run, openDestination(run.destination))) };
 }
 
 /** If the backup is doubtful, that is the first of its later failures. */
