@@ -4,6 +4,7 @@ import { shellWord } from '../../base/shell-word.js';
 import { BOOTSTRAP_TERM } from '../../raft/bootstrap.js';
 import { NONE } from '../../raft/types.js';
 import type { WalIdentity } from '../../storage/wal/record-types.js';
+import { writeHistory } from '../history/history-file.js';
 import { MemberRemovedError } from '../member-removed-error.js';
 import { formatId, type Member } from '../membership/member.js';
 import type { PeerMembers } from '../ports/peer-calls.js';
@@ -23,7 +24,7 @@ import { TermPoll } from '../repair/term-poll.js';
 import { DataDirectoryError, makeDurableDirectory } from './directories.js';
 import { logOptions } from './log-source.js';
 import { createLog, logExists, readLog } from './open-log.js';
-import type { OpenMemberOptions } from './open-member-options.js';
+import type { OpeningOptions, OpenMemberOptions } from './open-member-options.js';
 import { type Remains, readRemains } from './remains.js';
 
 /**
@@ -104,7 +105,7 @@ async function rollbackCheck(
  * the member has caught up.
  * @throws LostEntriesError if the recovery has to start from the beginning
  */
-export async function continueRecovery(options: OpenMemberOptions): Promise<Rejoining | undefined> {
+export async function continueRecovery(options: OpeningOptions): Promise<Rejoining | undefined> {
   const { fs, directories } = options;
   const record = await readRecoveryRecord(fs, directories.member);
   if (record === undefined) return undefined;
@@ -145,16 +146,18 @@ async function hasNewLog(options: OpenMemberOptions): Promise<boolean> {
 
 /** Carries out the steps of a recovery that change files, from the step in the record on. */
 async function replaceLog(
-  options: OpenMemberOptions,
+  options: OpeningOptions,
   record: Exclude<RecoveryRecord, { step: 'noticed' }>,
 ): Promise<void> {
-  const { fs, logger, directories } = options;
+  const { fs, logger, directories, history } = options;
   const { identity, term, keptIn } = record;
   if (record.step === 'catching-up') return;
   await makeDurableDirectory(fs, directories.wal);
   if (record.step === 'setting-aside') {
     const kept = await setFilesAside(fs, directories, keptIn);
     logger.warn('kept the old log and database; delete them when you do not need them', { kept });
+    // The id's file has been moved too. A member saves its id only when it learns a part of it.
+    if (history.own.id.firstRequest !== undefined) await writeHistory(options, history.own);
     await writeRecoveryRecord(fs, directories.member, { ...record, step: 'creating-log' });
   }
   // A crash may have left a new log without its term.

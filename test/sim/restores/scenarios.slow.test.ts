@@ -341,3 +341,18 @@ it('a member that needs a snapshot is ready as soon as it has installed it', () 
     },
     { snapshotCount: 6, snapshotCatchUpEntries: 2 },
   ));
+
+it('a member that has recovered its log still knows its history after a restart', () =>
+  onUsedCluster(async (site) => {
+    const images = await site.imageMachines();
+    const member = site.members.find(({ local }) => !local?.isLeader) as Three[0];
+    const { text } = running(member).history;
+    site.rollBack(member, images, site.generationOf(member));
+    site.start(member);
+    await site.settle();
+    // Alone, it has no leader from which to learn the id again.
+    site.stop(...site.members);
+    site.start(member);
+    await site.until('it runs', () => member.local !== undefined);
+    expect(running(member).history.text).toBe(text);
+  }));
