@@ -116,7 +116,9 @@ function isJustified(
     remedy === 'replace' || (name === 'data-directory-misspelled' && !hasItsDirectory);
   const isRebuild = /salvage|restore|force-new-cluster/.test(step.command ?? '');
   const namesOther = /\/srv\/[ab]\//.test(step.command ?? '');
-  return lacksData && !isRebuild && !namesOther && (removed?.name ?? step.member ?? 'c') === 'c';
+  // A cut log may have only the id of a member that the cluster no longer lists.
+  const hit = removed ?? all.directories.find(({ self }) => self && self.id === step.member)?.self;
+  return lacksData && !isRebuild && !namesOther && (hit?.name ?? step.member ?? 'c') === 'c';
 }
 
 it.each([...OUTAGES, ...HARMLESS_EVENTS])(
