@@ -156,7 +156,9 @@ async function replaceLog(
   if (record.step === 'setting-aside') {
     const kept = await setFilesAside(fs, directories, keptIn);
     logger.warn('kept the old log and database; delete them when you do not need them', { kept });
-    // The id's file has been moved too. A member saves its id only when it learns a part of it.
+    // The history id's file has been moved too. A member saves its id only when it learns a part of
+    // it, so a complete one must be written again. After a crash right here it has neither the id
+    // nor any data, and learns both from its leader.
     if (history.own.id.firstRequest !== undefined) await writeHistory(options, history.own);
     await writeRecoveryRecord(fs, directories.member, { ...record, step: 'creating-log' });
   }
