@@ -8,12 +8,7 @@ import type { Account } from '../../base/platform/files/account-rights.js';
 import type { HostAddresses } from '../../base/platform/network/host-addresses.js';
 import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';
 import type { Mount } from '../pods/volumes.js';
-
-/** A line in a file of settings. */
-export interface Place {
-  readonly file: string;
-  readonly line: number;
-}
+import type { Misreading, Place } from '../pods/written.js';
 
 /** One setting of a member. */
 export interface Setting extends Place {
@@ -48,13 +43,6 @@ export type Refusal =
       /** Whether another setting does its job, so that it only needs to be removed. */
       readonly isRedundant?: boolean | undefined;
     };
-
-/** A line that systemd or the kubelet takes otherwise than its author has meant it. */
-export interface Misreading extends Place {
-  readonly problem: string;
-  /** Completes "In FILE, line N, ...". */
-  readonly remedy: string;
-}
 
 /** What runs a member. The names that the evidence does not give are undefined. */
 export type Platform =

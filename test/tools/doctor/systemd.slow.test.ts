@@ -5,12 +5,12 @@ import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { readText } from '../../../src/tools/doctor/collect/settings/launch.js';
-import { Unit } from '../../../src/tools/doctor/collect/settings/unit.js';
 import {
   installedUnit,
   unitFilesOf,
 } from '../../../src/tools/doctor/collect/settings/unit-files.js';
-import { systemdVariables } from '../../../src/tools/doctor/collect/settings/variable-files.js';
+import { systemdVariables } from '../../../src/tools/pods/systemd/environment-file.js';
+import { Unit } from '../../../src/tools/pods/systemd/unit.js';
 import { SEED } from '../../support/scale.js';
 import { tempDir } from '../../support/temp-dir.js';
 

@@ -1,7 +1,7 @@
 /** Replaces the references to variables in a Compose file, as far as its `.env` tells their values. */
 
 import { replaceVariables } from '../../../pods/pod-spec.js';
-import type { Variable } from './launch.js';
+import type { Variable } from '../../../pods/written.js';
 
 /** `$$`, `$NAME`, or `${...}` up to its first closing brace. */
 const REFERENCE = /\$\$|\$([A-Za-z_]\w*)|\$\{([^}]+)\}/g;

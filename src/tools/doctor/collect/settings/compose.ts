@@ -8,10 +8,11 @@ import { isPlainList, type PlainValue } from '../../../../base/plain-value.js';
 import type { Fs } from '../../../../base/platform/files/fs.js';
 import { ToolError } from '../../../../base/tool-error.js';
 import { listAt, objectAt, textAt, valueAt } from '../../../decoding/object-fields.js';
+import type { Variable, Word } from '../../../pods/written.js';
 import type { Platform, Volume } from '../../start-facts.js';
 import { interpolate } from './compose-interpolation.js';
 import { launchOfContainer, variableOf, volumeOf } from './container.js';
-import { commandsIn, type Launch, readText, type Variable, type Word } from './launch.js';
+import { commandsIn, type Launch, readText } from './launch.js';
 import { documentsIn, type Located, within } from './located-yaml.js';
 import { shellVariables } from './variable-files.js';
 

@@ -2,8 +2,9 @@
 
 import { posix, resolve } from 'node:path';
 import { joinHostPort } from '../../../../protocol/net/address.js';
+import type { Variable, Word } from '../../../pods/written.js';
 import type { Volume } from '../../start-facts.js';
-import type { ContainerUser, Launch, Variable, Word } from './launch.js';
+import type { ContainerUser, Launch } from './launch.js';
 import { serverOfContainer } from './server-command.js';
 
 interface Container extends Pick<Launch, 'platform' | 'request'> {

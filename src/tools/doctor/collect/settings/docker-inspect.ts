@@ -2,9 +2,10 @@
 
 import { isPlainList, type PlainValue } from '../../../../base/plain-value.js';
 import { listAt, objectAt, textAt, valueAt } from '../../../decoding/object-fields.js';
+import type { Word } from '../../../pods/written.js';
 import type { Platform } from '../../start-facts.js';
 import { launchOfContainer, variableOf, volumeOf } from './container.js';
-import type { Launch, Word } from './launch.js';
+import type { Launch } from './launch.js';
 import { type Located, within } from './located-yaml.js';
 
 /** Returns a launch for each container that runs etcd. */

@@ -1,8 +1,9 @@
 /** Reads a command line of `docker run`, or the same of Podman or nerdctl. */
 
 import type { Fs } from '../../../../base/platform/files/fs.js';
+import type { Variable, Word } from '../../../pods/written.js';
 import { launchOfContainer, variableOf, volumeOf } from './container.js';
-import { type Launch, readText, type Variable, type Word } from './launch.js';
+import { type Launch, readText } from './launch.js';
 import { dockerVariables } from './variable-files.js';
 
 /** The options that take no value. */

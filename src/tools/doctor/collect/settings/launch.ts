@@ -10,18 +10,8 @@ import type { Fs } from '../../../../base/platform/files/fs.js';
 import { readBytes } from '../../../../base/platform/files/whole-file.js';
 import { ToolError } from '../../../../base/tool-error.js';
 import { replaceVariables } from '../../../pods/pod-spec.js';
-import type { Misreading, Place, SettingsFacts } from '../../start-facts.js';
-
-/** One word of a command line, without its quotes, and where it is written. */
-export interface Word extends Place {
-  readonly text: string;
-}
-
-export interface Variable extends Place {
-  readonly name: string;
-  /** Undefined if it is only known when the program starts. */
-  readonly value: string | undefined;
-}
+import type { Misreading, Place, Variable, Word } from '../../../pods/written.js';
+import type { SettingsFacts } from '../../start-facts.js';
 
 /** Whom a Docker container runs as, in the container's own terms. */
 export interface ContainerUser {

@@ -6,7 +6,7 @@ import { errorMessage } from '../../../../base/errors.js';
 import type { PlainValue } from '../../../../base/plain-value.js';
 import { ToolError } from '../../../../base/tool-error.js';
 import type { FieldPath } from '../../../pods/pod-spec.js';
-import type { Place } from '../../start-facts.js';
+import type { Place } from '../../../pods/written.js';
 
 /** A value in a file. All its scalars are strings. */
 export interface Located {

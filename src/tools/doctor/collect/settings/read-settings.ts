@@ -8,9 +8,10 @@ import { hostname } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 import type { Fs } from '../../../../base/platform/files/fs.js';
 import { pathOnMachine } from '../../../pods/volumes.js';
+import type { Word } from '../../../pods/written.js';
 import { settingOf } from '../../settings.js';
 import type { Refusal, Setting, SettingsFacts } from '../../start-facts.js';
-import { type Launch, plainText, readSmallFile, type Word } from './launch.js';
+import { type Launch, plainText, readSmallFile } from './launch.js';
 import { launchesIn } from './launches.js';
 import { SECRET_NAME, withoutSecrets } from './secrets.js';
 

@@ -3,7 +3,8 @@
  * and the doctor runs none, so settings that pass through one have a gap.
  */
 
-import { commandsIn, expanded, type Launch, type Variable, type Word } from './launch.js';
+import type { Variable, Word } from '../../../pods/written.js';
+import { commandsIn, expanded, type Launch } from './launch.js';
 
 interface ServerCommand extends Pick<Launch, 'program' | 'words'> {
   readonly gaps: readonly string[];

@@ -2,23 +2,18 @@
 
 import { isErrno } from '../../../../base/platform/errno.js';
 import type { Fs } from '../../../../base/platform/files/fs.js';
-import { replaceVariables } from '../../../pods/pod-spec.js';
-import type { Misreading } from '../../start-facts.js';
+import { systemdVariables } from '../../../pods/systemd/environment-file.js';
+import { Unit } from '../../../pods/systemd/unit.js';
+import type { UnitFiles } from '../../../pods/systemd/unit-search.js';
+import type { Misreading, Variable, Word } from '../../../pods/written.js';
 import { launchOfDockerRun } from './docker-run.js';
-import { type Launch, readText, unexpandedVariables, type Variable, type Word } from './launch.js';
+import { type Launch, readText, unexpandedVariables } from './launch.js';
 import { serverOfCommand, wrapperGap } from './server-command.js';
-import { Unit } from './unit.js';
-import type { UnitFiles } from './unit-files.js';
-import { unitWords } from './unit-syntax.js';
-import { systemdVariables } from './variable-files.js';
 
 /** With these directives, or in these programs, etcd sees other files than the doctor. */
 const OTHER_ROOT = ['RootDirectory', 'RootImage', 'BindPaths', 'BindReadOnlyPaths'];
 const CONTAINER_PROGRAM =
   /(^|[/\s])(docker|podman|nerdctl|ctr|runc|rkt|chroot|systemd-nspawn|etcd-wrapper)(\s|$)/;
-/** The variables that systemd itself sets. */
-const PROVIDED_VARIABLE =
-  /^((STATE|RUNTIME|CACHE|LOGS|CONFIGURATION|CREDENTIALS)_DIRECTORY|HOME|USER|LOGNAME|PATH)$/;
 const FIRST_LINE_BYTES = 80;
 
 /** Returns undefined if the unit starts another program. */
@@ -27,10 +22,7 @@ export async function launchOfUnit(fs: Fs, source: UnitFiles): Promise<Launch | 
   const environment = await environmentOf(fs, unit, source);
   const { variables, missingFiles } = environment;
   const gaps = [...source.gaps, ...environment.gaps];
-  const { command } = unit;
-  const words = command.expandsVariables
-    ? command.words.flatMap((word) => expandedWord(word, variables, gaps.length === 0))
-    : command.words;
+  const words = unit.commandWith(variables, gaps.length === 0);
   const launch =
     (await launchOfDockerRun(fs, words, variables)) ??
     (await launchOnHost(fs, unit, words, variables));
@@ -131,28 +123,4 @@ async function filesMatching(fs: Fs, pattern: string): Promise<readonly string[]
   const { glob } = await import('tinyglobby');
   const options = { cwd: '/', absolute: true, expandDirectories: false, globstar: false };
   return (await glob(pattern, options)).sort();
-}
-
-/**
- * Replaces variables as systemd does: `${NAME}` anywhere, but `$NAME` only as a whole word, which
- * becomes as many words as its value has.
- * @param areAllKnown whether a variable that is not among `variables` is unset, and so empty
- */
-function expandedWord(word: Word, variables: readonly Variable[], areAllKnown: boolean): Word[] {
-  const find = (name: string) => variables.findLast((each) => each.name === name);
-  const isUnset = (name: string) => areAllKnown && !PROVIDED_VARIABLE.test(name);
-  const [, alone] = /^\$(\w+)$/.exec(word.text) ?? [];
-  if (alone !== undefined) {
-    const variable = find(alone);
-    if (variable === undefined) return isUnset(alone) ? [] : [word];
-    return unitWords({ ...variable, value: variable.value ?? '' });
-  }
-  // The manager's own variables are not visible here. So an unset part of a path stays unknown:
-  // a wrong path would look like lost data.
-  const isPath = /(^|=)(\$\{\w+\})?\//.test(word.text);
-  const text = replaceVariables(word.text, /\$\$|\$\{(\w+)\}/g, (name) => {
-    if (name === '') return '$';
-    return find(name)?.value ?? (isUnset(name) && !isPath ? '' : undefined);
-  });
-  return [{ ...word, text }];
 }

@@ -1,42 +1,18 @@
-/**
- * Finds all files of a systemd unit. `systemctl edit` puts its changes into a drop-in under /etc,
- * far from the unit that a package has installed.
- */
+/** Reads the files of a systemd unit that the user has named: by its name, or by one of them. */
 
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import type { Fs } from '../../../../base/platform/files/fs.js';
 import { realPathOf } from '../../../../base/platform/files/ownership.js';
+import {
+  searchUnit,
+  UNIT_DIRECTORIES,
+  type UnitFiles,
+  unitTreeOf,
+} from '../../../pods/systemd/unit-search.js';
 import { readText } from './launch.js';
 
 const SYSTEMCTL_MILLIS = 3000;
 const UNIT_NAME = /^\w[\w:.@-]*\.service$/;
-
-/** The search path of systemd.unit(5). A file hides those of its name in later directories. */
-const UNIT_DIRECTORIES = [
-  '/etc/systemd/system.control',
-  '/run/systemd/system.control',
-  '/run/systemd/transient',
-  '/run/systemd/generator.early',
-  '/etc/systemd/system',
-  '/etc/systemd/system.attached',
-  '/run/systemd/system',
-  '/run/systemd/system.attached',
-  '/run/systemd/generator',
-  '/usr/local/lib/systemd/system',
-  '/usr/lib/systemd/system',
-  '/lib/systemd/system',
-  '/run/systemd/generator.late',
-];
-
-export interface UnitFiles {
-  /** Such as `etcd.service`; undefined if the file's name is not that of a unit. */
-  readonly name: string | undefined;
-  /** The unit and its drop-ins, in the order in which systemd reads them. */
-  readonly files: readonly { readonly file: string; readonly text: string }[];
-  /** Whether it is a unit of this machine, and not a copy. */
-  readonly isInstalled: boolean;
-  readonly gaps: readonly string[];
-}
 
 /** Returns the files of this machine's unit with that name, or undefined if there is none. */
 export async function installedUnit(fs: Fs, name: string): Promise<UnitFiles | undefined> {
@@ -47,7 +23,7 @@ export async function installedUnit(fs: Fs, name: string): Promise<UnitFiles | u
   const paths =
     fragment && !isOutdated
       ? [fragment, ...(loaded.get('DropInPaths')?.match(/\S+/g) ?? [])]
-      : await search(fs, name, UNIT_DIRECTORIES);
+      : await searchUnit(unitTreeOf(fs), name, UNIT_DIRECTORIES);
   if (paths.length === 0) return undefined;
   const gap = `the earlier version of ${name}, which systemd uses until \`systemctl daemon-reload\``;
   return {
@@ -65,7 +41,7 @@ export async function unitFilesOf(fs: Fs, file: string, text: string): Promise<U
   const isDropIn = dirname(resolve(file)).endsWith('.service.d');
   const path = isDropIn ? dirname(resolve(file)).replace(/\.d$/, '') : resolve(file);
   const [directory, name] = [dirname(path).replace(/\/[^/]+\.wants$/, ''), basename(path)];
-  const [fragment, ...installedDropIns] = await search(fs, name, UNIT_DIRECTORIES);
+  const [fragment, ...installedDropIns] = await searchUnit(unitTreeOf(fs), name, UNIT_DIRECTORIES);
   const isLinked = fragment && (await realPathOf(fragment)) === (await realPathOf(path));
   const installed =
     (UNIT_DIRECTORIES.includes(directory) || isLinked) && (await installedUnit(fs, name));
@@ -76,7 +52,7 @@ export async function unitFilesOf(fs: Fs, file: string, text: string): Promise<U
   const directories = ending
     ? UNIT_DIRECTORIES.map((each) => directory.slice(0, -ending.length) + each)
     : [directory];
-  const found = await search(fs, name, directories);
+  const found = await searchUnit(unitTreeOf(fs), name, directories);
   // The named file may be a pipe, which cannot be read again.
   const files =
     found.length === 0 || found[0] === resolve(file)
@@ -106,35 +82,6 @@ async function askSystemd(name: string): Promise<ReadonlyMap<string, string>> {
   const { stdout, failed } = await execa('systemctl', argv, options);
   const lines = failed ? [] : [...stdout.matchAll(/^(\w+)=(.*)$/gm)];
   return new Map(lines.map(([, property = '', value = '']) => [property, value]));
-}
-
-/** Returns the paths of a unit and its drop-ins, or none if no directory has the unit. */
-async function search(fs: Fs, name: string, directories: readonly string[]): Promise<string[]> {
-  const names = [name, name.replace(/@.*\./, '@.')];
-  for (const path of names.flatMap((each) => directories.map((one) => join(one, each)))) {
-    if ((await fs.stat(path)) !== undefined)
-      return [path, ...(await dropIns(fs, names, directories))];
-  }
-  return [];
-}
-
-/** `etcd-main.service` also has the drop-ins of `etcd-.service`, and those of all services. */
-async function dropIns(fs: Fs, names: readonly string[], directories: readonly string[]) {
-  const prefix = names[0]?.split('@')[0] ?? '';
-  const families = [...prefix.matchAll(/-/g)].map(
-    ({ index }) => `${prefix.slice(0, index)}-.service`,
-  );
-  const folders = [[...names, ...families.reverse()], ['service']].flatMap((group) =>
-    directories.flatMap((directory) => group.map((name) => join(directory, `${name}.d`))),
-  );
-  const found = new Map<string, string>();
-  for (const folder of folders) {
-    const entries = (await fs.stat(folder))?.isDirectory ? await fs.readDirectory(folder) : [];
-    for (const entry of entries) {
-      if (/^[^.].*\.conf$/.test(entry) && !found.has(entry)) found.set(entry, join(folder, entry));
-    }
-  }
-  return [...found].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, path]) => path);
 }
 
 function readAll(fs: Fs, paths: readonly string[]): Promise<UnitFiles['files']> {

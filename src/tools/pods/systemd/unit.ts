@@ -1,10 +1,14 @@
 /** What systemd makes of the files of a service: its command, its variables and its other settings. */
 
 import { hostname } from 'node:os';
-import type { Misreading } from '../../start-facts.js';
-import type { Variable, Word } from './launch.js';
-import type { UnitFiles } from './unit-files.js';
+import { replaceVariables } from '../pod-spec.js';
+import type { Misreading, Variable, Word } from '../written.js';
+import type { UnitFiles } from './unit-search.js';
 import { type Directive, serviceDirectives, unitWords } from './unit-syntax.js';
+
+/** The variables that systemd itself sets. */
+const PROVIDED_VARIABLE =
+  /^((STATE|RUNTIME|CACHE|LOGS|CONFIGURATION|CREDENTIALS)_DIRECTORY|HOME|USER|LOGNAME|PATH)$/;
 
 export class Unit {
   readonly #source: UnitFiles;
@@ -44,6 +48,16 @@ export class Unit {
     const args = rest.slice(prefixes.includes('@') ? 1 : 0);
     const words = [{ ...program, text: program.text.slice(prefixes.length) }, ...args];
     return { words, expandsVariables: !prefixes.includes(':') };
+  }
+
+  /**
+   * Returns the words that the program gets.
+   * @param areAllKnown whether a variable that is not among `variables` is unset, and so empty
+   */
+  commandWith(variables: readonly Variable[], areAllKnown: boolean): readonly Word[] {
+    const { words, expandsVariables } = this.command;
+    if (!expandsVariables) return words;
+    return words.flatMap((word) => expandedWord(word, variables, areAllKnown));
   }
 
   /** The lines that systemd refuses, ignores, or takes otherwise than a shell would. */
@@ -86,16 +100,39 @@ export class Unit {
 
   /** Replaces specifiers such as `%i`. Those whose value is not known stay. */
   #withSpecifiers(text: string): string {
-    const { name, isInstalled } = this.#source;
+    const { name, isInstalled, host = isInstalled ? hostname() : undefined } = this.#source;
     const stem = name?.replace(/\.service$/, '');
     const [prefix, instance] = stem?.split('@') ?? [];
     const known: Readonly<Record<string, string | undefined>> = {
       ...{ '%': '%', n: name, N: stem, p: prefix, i: instance, I: instance?.replaceAll('-', '/') },
-      ...(isInstalled && { H: hostname(), l: hostname().split('.')[0] }),
-      ...(isInstalled && { S: '/var/lib', E: '/etc', t: '/run', L: '/var/log' }),
+      ...(host && { H: host, l: host.split('.')[0] }),
+      ...(host && { S: '/var/lib', E: '/etc', t: '/run', L: '/var/log' }),
     };
     return text.replace(/%(.)/g, (specifier, letter: string) => known[letter] || specifier);
   }
+}
+
+/**
+ * Replaces variables as systemd does: `${NAME}` anywhere, but `$NAME` only as a whole word, which
+ * becomes as many words as its value has.
+ */
+function expandedWord(word: Word, variables: readonly Variable[], areAllKnown: boolean): Word[] {
+  const find = (name: string) => variables.findLast((each) => each.name === name);
+  const isUnset = (name: string) => areAllKnown && !PROVIDED_VARIABLE.test(name);
+  const [, alone] = /^\$(\w+)$/.exec(word.text) ?? [];
+  if (alone !== undefined) {
+    const variable = find(alone);
+    if (variable === undefined) return isUnset(alone) ? [] : [word];
+    return unitWords({ ...variable, value: variable.value ?? '' });
+  }
+  // The manager's own variables are not visible here. So an unset part of a path stays unknown:
+  // a wrong path would look like lost data.
+  const isPath = /(^|=)(\$\{\w+\})?\//.test(word.text);
+  const text = replaceVariables(word.text, /\$\$|\$\{(\w+)\}/g, (name) => {
+    if (name === '') return '$';
+    return find(name)?.value ?? (isUnset(name) && !isPath ? '' : undefined);
+  });
+  return [{ ...word, text }];
 }
 
 type Mistake = Pick<Misreading, 'problem' | 'remedy'>;

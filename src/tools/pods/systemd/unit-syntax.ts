@@ -3,8 +3,7 @@
  * no comments at the end of a line, no pipes, and C's escapes within both kinds of quotes.
  */
 
-import type { Place } from '../../start-facts.js';
-import type { Word } from './launch.js';
+import type { Place, Word } from '../written.js';
 
 export interface Directive extends Place {
   /** For a line without `=`, the whole line. */
