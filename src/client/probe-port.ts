@@ -37,6 +37,7 @@ export async function probePort(
   path: string,
   identity: Pick<ClientTlsOptions, 'cert' | 'key'>,
   timeoutMillis: number,
+  body?: string,
 ): Promise<Probe> {
   const abort = new AbortController();
   const timer = nodeClock.setTimer(timeoutMillis, () => abort.abort());
@@ -53,7 +54,7 @@ export async function probePort(
     onCertificates(socket, (presented) => {
       chain = presented;
     });
-    const response = await get(socket, endpoint.authority, path, abort.signal);
+    const response = await get(socket, endpoint.authority, path, abort.signal, body);
     return { isAccepted, chain, response };
   } catch (error) {
     if (abort.signal.aborted) return { isAccepted, chain };
@@ -76,11 +77,12 @@ function onCertificates(socket: Socket, listener: (chain: Probe['chain']) => voi
   });
 }
 
-function get(socket: Socket, host: string, path: string, signal: AbortSignal) {
+function get(socket: Socket, host: string, path: string, signal: AbortSignal, body?: string) {
   return new Promise<ProbeResponse>((resolve, reject) => {
     signal.addEventListener('abort', () => reject(signal.reason), { once: true });
     socket.on('error', reject);
-    const asked = request({ path, headers: { host }, createConnection: () => socket });
+    const length = body === undefined ? {} : { 'content-length': Buffer.byteLength(body) };
+    const asked = request({ path, headers: { host, ...length }, createConnection: () => socket });
     asked.on('error', reject).on('response', (response) => {
       const { statusCode: status = 0, headers } = response;
       const chunks: Buffer[] = [];
@@ -93,6 +95,6 @@ function get(socket: Socket, host: string, path: string, signal: AbortSignal) {
         if (bytes > MAX_BODY_BYTES) finish();
       });
     });
-    asked.end();
+    asked.end(body);
   });
 }

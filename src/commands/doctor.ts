@@ -8,6 +8,7 @@ import {
   START_FLAGS,
   targetsOf,
 } from '../cli/doctor/doctor-inputs.js';
+import { atRestConfigOf } from '../cli/doctor/doctor-settings.js';
 import { prometheusFlags } from '../cli/doctor/prometheus-flags.js';
 import { prometheusSource } from '../cli/doctor/prometheus-source.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
@@ -96,7 +97,8 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
         const prometheus = await prometheusSource(this.parsedArguments, context, period, terminal);
         const directories = await readDirectories(start, endpoints.length > 0, terminal, format);
         const subjects = { ...start, endpoints, directories, past: { prometheus }, period };
-        await this.#report(await runExamination({ ...subjects, ...options }), flags);
+        const atRest = await atRestConfigOf({ ...flags, ...session.flags }, start.omissions);
+        await this.#report(await runExamination({ ...subjects, ...options, atRest }), flags);
       },
     );
   }

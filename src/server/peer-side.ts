@@ -7,6 +7,7 @@ import type { LocalMember } from '../member/local-member.js';
 import type { PeerCalls } from '../member/ports/peer-calls.js';
 import type { CreatePeerTransport } from '../member/ports/peer-transport.js';
 import type { TimeKeeper } from '../member/times/time-keeper.js';
+import { CLUSTER_ID_HEADER, PEER_PATHS } from '../protocol/net/peer-paths.js';
 import { reply, replyError, replyNotFound } from '../protocol/net/responses.js';
 import type { VersionSource } from '../protocol/net/version-endpoint.js';
 import { etcdError } from '../protocol/proto/errors.js';
@@ -22,7 +23,6 @@ import {
   type PeerEndpointSource,
   type PeerHandler,
 } from './peers/peer-endpoints.js';
-import { CLUSTER_ID_HEADER, PEER_PATHS } from './peers/peer-paths.js';
 import type { ServerPlatform } from './platform.js';
 import type { Callers } from './services/callers.js';
 

@@ -1,15 +1,18 @@
 import { rm } from 'node:fs/promises';
 import { expect, it } from 'vitest';
-import { commandsUnder, operatorIn } from '../docs/backup-guide.js';
+import { commandsUnder, operatorIn, untilFollowing } from '../docs/backup-guide.js';
 import { missingLine, shellBlocks, stepsOf } from '../docs/shell-blocks.js';
+import { unitScript } from '../docs/unit-script.js';
 import {
   canRunNodes,
   kubeadmNode,
   kubernetesFiles,
+  SUPER_ADMIN,
   setAtRestKeys,
+  startApiServer,
   startPod,
 } from '../support/nodes/kubeadm-node.js';
-import { type Machine, privateNetwork, type Service } from '../support/nodes/machine.js';
+import { privateNetwork, type Service } from '../support/nodes/machine.js';
 import { until } from '../support/until.js';
 
 /* Follows docs/backups.md from the set-up of the backup to the recovery of all nodes. */
@@ -17,16 +20,7 @@ import { until } from '../support/until.js';
 const [RESTORE = '', START = ''] = commandsUnder('Restore a control plane');
 const [RESTART_KUBELET, WAIT = '', DOCTOR = ''] = START.split('\n');
 const [README_RESTORE] = shellBlocks('README.md', 'After an incident').flatMap(stepsOf);
-const SUPER_ADMIN = 'kubectl --kubeconfig=/etc/kubernetes/super-admin.conf';
 const ADMIN = 'kubectl --kubeconfig=admin.conf';
-
-async function startApiServer(node: Machine): Promise<Service> {
-  const server = await startPod(node, 'kube-apiserver');
-  const check = `${SUPER_ADMIN} get --raw /readyz; ${SUPER_ADMIN} get --raw /api/v1/namespaces/default`;
-  await server.until('the API server listens', () => server.log().includes('Serving securely'));
-  await server.until('the API server is ready', () => node.run(check).then(Boolean));
-  return server;
-}
 
 it.each(['Back up a control plane', 'Restore a control plane'])(
   '"%s" takes at most five commands',
@@ -87,7 +81,8 @@ it.skipIf(!canRunNodes).each([1, 3])(
     if (size === 1)
       expect(missingLine(README_RESTORE?.shown ?? [], report), report).toBeUndefined();
     const printed = report.match(/(?<=^ +)(etcdkit|systemctl) .*/gm) ?? [];
-    expect(printed.slice(others.length)).toEqual([RESTART_KUBELET, WAIT, DOCTOR]);
+    const enable = 'systemctl enable --now etcd-follow.service';
+    expect(printed.slice(others.length)).toEqual([RESTART_KUBELET, WAIT, DOCTOR, enable]);
     for (const [at, node] of others.entries()) await node.run(printed[at] ?? '');
     expect(await Promise.all(rebuilt.map((node) => kubernetesFiles(node)))).toEqual(files);
     for (const node of rebuilt) await startPod(node, 'etcd');
@@ -105,7 +100,13 @@ it.skipIf(!canRunNodes).each([1, 3])(
     }
     expect(await restored.run(DOCTOR)).toContain(`${size} member`);
 
-    expect(await (await operator.setUpBackup(restored)).stop('SIGTERM')).toBe(0);
+    await restored.run(`${/(?<=^ +)rm .*/m.exec(report)}; [ ! -e key.txt ]`);
+    const follower = restored.start(
+      unitScript(await restored.read('/etc/systemd/system/etcd-follow.service')),
+    );
+    await untilFollowing(follower);
+    expect(await follower.stop('SIGTERM')).toBe(0);
+    expect(follower.log()).toContain('nothing is at risk');
     expect(await restored.read('/var/lib/node_exporter/etcd-backup.prom')).toContain('_reset 0\n');
     expect(await operator.drill()).toMatch(/restored and used \(revision \d{10}/);
   },

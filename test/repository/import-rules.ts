@@ -154,6 +154,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
 export const TOOL_FOLDERS: readonly string[] = [
   'decoding',
   'pods',
+  'nodes',
   'wal',
   'files',
   'past',

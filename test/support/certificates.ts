@@ -68,6 +68,10 @@ export class TestAuthority {
     writeFileSync(this.caFile, (issuer ?? this).certify(this, lifeMillis));
   }
 
+  get keyText(): string {
+    return ecKeyPem(this.#key);
+  }
+
   /** Returns a certificate for an authority, in PEM. One with two issuers is cross-signed. */
   certify(authority: TestAuthority, lifeMillis = 48 * HOUR_MILLIS): string {
     const certificate = issueCertificate({

@@ -10,6 +10,6 @@ export const INCLUDE_FLAGS = {
     { mayBeEmpty: false },
   ),
   'include-control-plane': boolFlag(
-    'also store what the static pods of --kubeadm or --static-pod need: PKI, manifests, kubeconfigs and the EncryptionConfiguration, or the token of k3s and RKE2; needs encryption',
+    'also store the files that the static pods and services of the control plane read, on the node of --kubeadm or --static-pod; needs encryption',
   ),
 };

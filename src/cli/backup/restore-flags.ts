@@ -36,6 +36,9 @@ const CLUSTER_FLAGS = {
   'with-files': boolFlag(
     'also put the included files back in their places, with the manifests of static pods last; overwrites nothing',
   ),
+  'replace-cluster': boolFlag(
+    'with --kubeadm or --static-pod: restore the member even if its peers still have a quorum, and perhaps newer data',
+  ),
   'files-to': valueFlag(
     'string',
     '',
@@ -160,7 +163,7 @@ function targetFlagOf(to: string): keyof BackupRestoreFlags {
 /** The flags that only mean something for a new data directory. */
 const DIRECTORY_FLAGS = [
   ...['data-dir', 'wal-dir', 'name', 'format', 'disable-auth', 'all-members', 'if-missing'],
-  ...['initial-cluster', 'initial-cluster-token', 'initial-advertise-peer-urls'],
+  ...['initial-cluster', 'initial-cluster-token', 'initial-advertise-peer-urls', 'replace-cluster'],
 ];
 
 /** Says what the data is restored to. `nothing` is for `--files-to` alone. */

@@ -4,6 +4,7 @@ import { quoteGo } from '../../base/go-format.js';
 import { isoText } from '../../base/period.js';
 import { shownText } from '../../base/shown-key.js';
 import type { RestoredBackup, RestoredNode } from '../../tools/backup/restore/restore-backup.js';
+import { readinessJson } from './drill-report.js';
 
 /** What `backup restore` has created. */
 interface RestoreReport extends RestoredBackup {
@@ -19,10 +20,15 @@ const START_STEPS = [
   'Start all members with the same flags as before, except for --data-dir.',
   'Wait until `etcdctl endpoint health --cluster` succeeds.',
 ];
+const CLUSTER_STEPS = [
+  'Stop all members of the old cluster.',
+  'Move each directory to the host of its member.',
+  ...START_STEPS,
+];
 
 /** Says what was restored, and what to do next. */
 export function reportText(report: RestoreReport): string {
-  const { revision, members, isWholeCluster, isForKubernetes, snapshot, node } = report;
+  const { revision, members, isForKubernetes, snapshot, node } = report;
   const state = revision === undefined ? '' : ` revision ${revision}`;
   const lines = members.map(
     ({ name, directory }) => `Restored${state} for member ${plain(name)}: ${plain(directory)}`,
@@ -33,11 +39,17 @@ export function reportText(report: RestoreReport): string {
     if (report.bumpRevision > 0n) lines.push(bumpText(report));
   }
   if (node !== undefined) lines.push(...nodeLines(node));
-  if (node?.steps !== undefined)
-    return `${[...lines, bumpText(report), '', ...numbered(node.steps)].join('\n')}\n`;
-  if (members.length === 0 || (!isWholeCluster && !isForKubernetes)) return `${lines.join('\n')}\n`;
-  const steps = isForKubernetes ? kubernetesSteps(report) : clusterSteps();
-  return `${[...lines, '', ...steps].join('\n')}\n`;
+  const isBumped = node?.steps !== undefined || (members.length > 0 && isForKubernetes);
+  const steps = [...(node?.steps ?? startSteps(report)), ...(node?.lastSteps ?? [])];
+  if (isBumped) lines.push(...(node?.steps ? [] : ['']), bumpText(report));
+  return `${[...lines, ...(steps.length > 0 ? ['', ...numbered(steps)] : [])].join('\n')}\n`;
+}
+
+/** Returns the steps for members that were not taken from a static pod. */
+function startSteps(report: RestoreReport): string[] {
+  const { members, isWholeCluster, isForKubernetes } = report;
+  if (members.length > 0 && isForKubernetes) return kubernetesSteps(report);
+  return members.length > 0 && isWholeCluster ? CLUSTER_STEPS : [];
 }
 
 export function reportJson(report: RestoreReport): string {
@@ -71,24 +83,17 @@ function nodeLines({ files, atRest: { proven, failures } }: RestoredNode): strin
   ];
 }
 
-function nodeJson({ files, atRest }: RestoredNode): object {
+function nodeJson({ files, atRest, readiness }: RestoredNode): object {
   return {
     files: files && {
       node: files.archive.node,
       time: isoText(files.archive.millis),
       complete: files.isComplete,
       paths: files.tree.files.map(({ path }) => join(files.root, path)),
+      ...(readiness && readinessJson(readiness)),
     },
     at_rest: atRest,
   };
-}
-
-function clusterSteps(): string[] {
-  return numbered([
-    'Stop all members of the old cluster.',
-    'Move each directory to the host of its member.',
-    ...START_STEPS,
-  ]);
 }
 
 /**
@@ -100,18 +105,14 @@ function kubernetesSteps(report: RestoreReport): string[] {
   const { isWholeCluster, bumpRevision } = report;
   const others = `Restore the other members from the same backup, with --bump-revision=${bumpRevision} --mark-compacted.`;
   return [
-    bumpText(report),
-    '',
-    ...numbered([
-      'Stop kube-apiserver on all control plane nodes.',
-      'Stop all members of etcd.',
-      ...(isWholeCluster ? [] : [others]),
-      'Move each directory to the host of its member.',
-      ...START_STEPS,
-      'Start kube-apiserver on all control plane nodes.',
-      'Restart kube-controller-manager and kube-scheduler.',
-      'Restart kubelet on all nodes, and then operators and other controllers.',
-    ]),
+    'Stop kube-apiserver on all control plane nodes.',
+    'Stop all members of etcd.',
+    ...(isWholeCluster ? [] : [others]),
+    'Move each directory to the host of its member.',
+    ...START_STEPS,
+    'Start kube-apiserver on all control plane nodes.',
+    'Restart kube-controller-manager and kube-scheduler.',
+    'Restart kubelet on all nodes, and then operators and other controllers.',
   ];
 }
 

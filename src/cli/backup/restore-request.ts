@@ -17,6 +17,7 @@ const SHARED_FLAGS = [
   'initial-cluster-token',
   'disable-auth',
   'skip-hash-check',
+  'replace-cluster',
 ] as const;
 
 /**
@@ -52,6 +53,7 @@ export function restoreRequest(
     },
     keepsMember: flags['if-missing'],
     isForKubernetes: flags.for !== '' || (staticPods !== undefined && destination !== undefined),
+    replacesCluster: flags['replace-cluster'],
     staticPods: isOneMember ? staticPods : undefined,
     thisNode: THIS_NODE,
     filesRoot: withFiles ? '/' : ifGiven('files-to'),

@@ -1,5 +1,5 @@
-import type { DecryptionKeys } from '../../tools/decoding/encrypted-value.js';
 import {
+  type EncryptionConfig,
   EncryptionConfigError,
   parseEncryptionConfig,
 } from '../../tools/decoding/encryption-config.js';
@@ -11,7 +11,7 @@ import { readConfigFile } from './config-file.js';
  * own so that the YAML parser and the ciphers are loaded only when there is such a file.
  * @throws CommandFailure
  */
-export async function readEncryptionConfig(path: string): Promise<DecryptionKeys> {
+export async function readEncryptionConfig(path: string): Promise<EncryptionConfig> {
   const config = await readConfigFile(path);
   try {
     return parseEncryptionConfig(config);

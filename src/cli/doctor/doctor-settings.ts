@@ -4,14 +4,17 @@ import { existsSync } from 'node:fs';
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { ToolError } from '../../base/tool-error.js';
+import type { Omissions } from '../../tools/doctor/collect/omissions.js';
 import {
   readSettings,
   type SettingKnowledge,
   type WrittenSettings,
 } from '../../tools/doctor/collect/settings/read-settings.js';
+import { type AtRestConfig, readAtRestConfig } from '../../tools/nodes/at-rest-keys.js';
+import { KUBEADM_MANIFESTS, storageSettingsIn } from '../../tools/pods/node-layout.js';
 import { CommandFailure, ExitCode, toolFailure } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
-import { manifestsAt } from '../frame/connection/static-pod.js';
+import { manifestsAt, THIS_NODE } from '../frame/connection/static-pod.js';
 
 const KINDS_OF_FILES =
   "--settings takes a pod, a systemd unit, a Compose file, the output of `docker compose config` or `docker inspect`, etcd's configuration file, or a file of ETCD_* variables; on k3s and RKE2, use --static-pod /var/lib/rancher/k3s or /var/lib/rancher/rke2";
@@ -64,4 +67,22 @@ export async function readNamedSettings(
     if (existsSync(file) && (await read(file))) break;
   }
   return result;
+}
+
+/** Returns how the API server beside the static pods reads its objects, if there is one. */
+export async function atRestConfigOf(
+  { kubeadm, 'static-pod': staticPod = '' }: Omit<SettingsFlags, 'settings'>,
+  omissions: Omissions,
+): Promise<AtRestConfig | undefined> {
+  if (!kubeadm && staticPod === '') return undefined;
+  try {
+    const settings = await storageSettingsIn(THIS_NODE, staticPod || KUBEADM_MANIFESTS);
+    // A file that this user or this container cannot read says nothing about its keys.
+    if (settings?.config !== undefined) await THIS_NODE.read(settings.config);
+    return settings && (await readAtRestConfig(THIS_NODE, settings));
+  } catch (error) {
+    if (!(error instanceof CommandFailure)) throw error;
+    omissions.add(`at-rest keys: ${error.message}`);
+    return undefined;
+  }
 }

@@ -1,4 +1,3 @@
-import { counted } from '../../base/counted.js';
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { parseLength } from '../../base/period.js';
 import { isFile } from '../../base/platform/files/path-kinds.js';
@@ -15,6 +14,7 @@ import {
   storeArguments,
   TAG_FLAG,
 } from '../../cli/backup/store-arguments.js';
+import { VerifyReport } from '../../cli/backup/verify-report.js';
 import { PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
 import { readEncryptionConfig } from '../../cli/decoding/encryption-file.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
@@ -67,7 +67,7 @@ const startInProcess: CheckOptions['startMember'] = async (directory, flags) => 
 export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Verifies the integrity of backups, and tests restores';
   static override description =
-    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also runs a test restore: restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. For Kubernetes it decrypts values with each at-rest key, from the included EncryptionConfiguration or --encryption-provider-config. The result is recorded in the manifest.\n\nVerifies the latest backup of a directory or bucket, the one that has the state of --rev or --time, the one with --tag or with a name from backup list, or a file: that of a backup, or any snapshot of etcd, which may be compressed with gzip, zip or zstd and encrypted with age. Included files are verified too. Incremental backups are verified and test-restored with their full backup. A test restore also fails if the newest changes are missing, or the cluster has come back empty.\n\nExits with 1 if something is damaged or --window or --max-age is not met, with 3 if a backup is encrypted and the key is missing or wrong, and with 6 if the backup storage refuses a file.';
+    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also runs a test restore: restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. For Kubernetes it decrypts values with each at-rest key, from the included EncryptionConfiguration or --encryption-provider-config, and fails if a node would not start from its included files, because one is missing or a certificate has expired. The result is recorded in the manifest.\n\nVerifies the latest backup of a directory or bucket, the one that has the state of --rev or --time, the one with --tag or with a name from backup list, or a file: that of a backup, or any snapshot of etcd, which may be compressed with gzip, zip or zstd and encrypted with age. Included files are verified too. Incremental backups are verified and test-restored with their full backup. A test restore also fails if the newest changes are missing, or the cluster has come back empty.\n\nExits with 1 if something is damaged or --window or --max-age is not met, with 3 if a backup is encrypted and the key is missing or wrong, and with 6 if the backup storage refuses a file.';
   static override knownAs = [
     'check -r|--repo=DIR => DIR',
     'backup test|drill [DIR] => DIR --drill',
@@ -109,12 +109,13 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
       }),
     );
     const windowLines = format === 'json' ? windowJson : windowText;
-    const backupLine = format === 'json' ? jsonOf : textOf;
+    const report = new VerifyReport(this.terminal, { ...flags, isJson: format === 'json' });
     const states = new Set<BackupCheck['state']>();
     let refusal: string | undefined;
     let alarm: CommandFailure | undefined;
     for await (const check of checks) {
       if (check.part === 'reset') {
+        await this.write(report.flush());
         const { message, hint, json } = resetReport(check, path, flags);
         const fails = flags.drill && !states.has('unreadable');
         if (fails) alarm = new CommandFailure(ExitCode.Error, message, { hint });
@@ -124,11 +125,12 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
       }
       states.add(check.state);
       if (check.state === 'refused') refusal ??= check.problem;
-      if (flags.quiet && format !== 'json' && check.state === 'sound') continue;
-      if (check.part === 'window') await this.write(windowLines(check));
-      else await this.write(`${backupLine(check, flags.drill)}\n`);
+      if (check.part !== 'window') await this.write(report.add(check));
+      else if (!flags.quiet || format === 'json' || check.state !== 'sound')
+        await this.write(report.flush() + windowLines(check));
     }
-    if (!flags.quiet) for (const note of limitations) this.terminal.error(`Note: ${note}\n`);
+    await this.write(report.flush());
+    this.terminal.error(report.notes(limitations));
     // The worst finding gives the exit code: 1 for damage or doubt, then 6 if the store has refused access
     // to a file, then 3 if an encrypted backup could not be read.
     if (alarm !== undefined) throw alarm;
@@ -190,49 +192,4 @@ function demandOf(window: string, maxAge: string): CheckOptions['demand'] {
     windowMillis: window === '' ? 0 : parseLength(window, '--window'),
     maxAgeMillis: parseLength(maxAge || DEFAULT_MAX_AGE, '--max-age'),
   };
-}
-
-/** The JSON field `isSound` for each result. It is null if the check cannot tell. */
-const IS_SOUND = {
-  sound: true,
-  damaged: false,
-  doubtful: null,
-  unreadable: null,
-  refused: null,
-} as const;
-
-function jsonOf({ name, part, state, ...facts }: BackupCheck): string {
-  const result = { isSound: IS_SOUND[state], ...facts };
-  return JSON.stringify(part === 'snapshot' ? { name, ...result } : { name, [part]: result });
-}
-
-const PART_NAMES = {
-  snapshot: '',
-  changes: ', later changes',
-  files: ', files',
-  at_rest: ', at-rest keys',
-} as const;
-
-function textOf(check: BackupCheck, isDrilled: boolean): string {
-  const node = 'node' in check && check.node ? ` of ${check.node}` : '';
-  return `${check.name}${PART_NAMES[check.part]}${node}: ${resultText(check, isDrilled)}`;
-}
-
-function resultText(check: BackupCheck, isDrilled: boolean): string {
-  if (check.state === 'damaged')
-    return `${check.part === 'at_rest' ? 'failed' : 'damaged'}: ${check.problem}`;
-  if (check.state === 'doubtful') return `doubtful: ${check.problem}`;
-  if (check.state !== 'sound') return `not checked: ${check.problem}`;
-  switch (check.part) {
-    case 'snapshot': {
-      const used = isDrilled ? ', restored and used' : '';
-      return `sound${used} (revision ${check.revision}, ${counted(check.keys, 'key')})`;
-    }
-    case 'changes':
-      return `sound until ${check.until} (revision ${check.revision})`;
-    case 'files':
-      return `sound (${counted(check.count, 'file')} as of ${check.time})`;
-    case 'at_rest':
-      return `sound (values decrypted with ${check.keys.join(' and ')})`;
-  }
 }

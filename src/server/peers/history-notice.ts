@@ -1,6 +1,6 @@
 import type { ClientRequest } from 'node:http';
+import { HISTORY_PATH } from '../../protocol/net/peer-paths.js';
 import type { PeerContext } from './peer-context.js';
-import { HISTORY_PATH } from './peer-paths.js';
 import type { UrlPicker } from './url-picker.js';
 
 /**

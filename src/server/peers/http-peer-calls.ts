@@ -8,6 +8,12 @@ import type {
   PeerMembers,
   PeerVersion,
 } from '../../member/ports/peer-calls.js';
+import {
+  BESIDE_KEYS_HEADER,
+  CLUSTER_ID_HEADER,
+  PEER_PATHS,
+  PEER_TEXTS,
+} from '../../protocol/net/peer-paths.js';
 import { type EtcdErrorName, etcdError, isEtcdError } from '../../protocol/proto/errors.js';
 import {
   LeaseKeepAliveRequest,
@@ -23,7 +29,6 @@ import {
   type PeerRequestOptions,
   type PeerResponse,
 } from './http-client.js';
-import { BESIDE_KEYS_HEADER, CLUSTER_ID_HEADER, PEER_PATHS, PEER_TEXTS } from './peer-paths.js';
 
 /** Maximum size of a response, in bytes. */
 const MAX_ANSWER_BYTES = 1024 * 1024;

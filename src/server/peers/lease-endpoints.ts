@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorMessage } from '../../base/errors.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { LeaseTimeToLive } from '../../member/ports/peer-calls.js';
+import { PEER_TEXTS } from '../../protocol/net/peer-paths.js';
 import { reply, replyError } from '../../protocol/net/responses.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import {
@@ -13,7 +14,6 @@ import {
   LeaseInternalRequest,
   LeaseInternalResponse,
 } from '../../protocol/proto/gen/leasepb/lease.js';
-import { PEER_TEXTS } from './peer-paths.js';
 import { readBody } from './request-body.js';
 
 /** Maximum time that a request waits until all committed entries are applied, in ms. */

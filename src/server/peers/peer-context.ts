@@ -5,11 +5,11 @@ import type { Clock } from '../../base/platform/time/clock.js';
 import { queueLimits } from '../../base/queue-limits.js';
 import { formatId } from '../../member/membership/member.js';
 import type { PeerIdentity, PeerReceiver } from '../../member/ports/peer-transport.js';
+import { HISTORY_HEADER } from '../../protocol/net/peer-paths.js';
 import type { Message } from '../../raft/types.js';
 import type { PeerAgents } from './peer-agent.js';
 import { IncompatiblePeerError, REFUSALS } from './peer-errors.js';
 import type { peerMetrics } from './peer-metrics.js';
-import { HISTORY_HEADER } from './peer-paths.js';
 import { MIN_CLUSTER_VERSION } from './peer-version.js';
 
 type PeerMetrics = ReturnType<typeof peerMetrics>;

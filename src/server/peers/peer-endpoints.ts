@@ -4,6 +4,12 @@ import type { Logger } from '../../base/logger.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { encodeMembers, formatId, type Member } from '../../member/membership/member.js';
 import {
+  BESIDE_KEYS_HEADER,
+  CLUSTER_ID_HEADER,
+  PEER_PATHS,
+  PEER_TEXTS,
+} from '../../protocol/net/peer-paths.js';
+import {
   allowOnly,
   allowOnlyGet,
   reply,
@@ -13,7 +19,6 @@ import {
 import { serveVersion, type VersionSource } from '../../protocol/net/version-endpoint.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import { type LeaseSource, renewal, serveLease, timeToLive } from './lease-endpoints.js';
-import { BESIDE_KEYS_HEADER, CLUSTER_ID_HEADER, PEER_PATHS, PEER_TEXTS } from './peer-paths.js';
 import { readBody } from './request-body.js';
 
 /** The member functions that peers call. */

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { formatId } from '../../member/membership/member.js';
 import { remoteAddressOf } from '../../protocol/net/address.js';
+import { HISTORY_HEADER, HISTORY_PATH, SNAPSHOT_PATHS } from '../../protocol/net/peer-paths.js';
 import {
   allowOnly,
   allowOnlyGet,
@@ -17,7 +18,6 @@ import { decodeMessage } from './message-codec.js';
 import type { Peer } from './peer.js';
 import { admitsHistory, type PeerContext } from './peer-context.js';
 import { REFUSALS } from './peer-errors.js';
-import { HISTORY_HEADER, HISTORY_PATH, SNAPSHOT_PATHS } from './peer-paths.js';
 import { areCompatible, MIN_CLUSTER_VERSION, parseVersion } from './peer-version.js';
 import { answerPosted } from './posted-answers.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';

@@ -3,7 +3,9 @@ import { keyOf, valueBytesOf } from '../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../storage/backend/backend.js';
 import { type DatabaseBucket, findBucket } from '../../storage/offline/database.js';
 import { encryptionOf } from '../decoding/encrypted-value.js';
+import { directoryOf, possiblePrefixes } from '../decoding/object-key.js';
 import { openDatabase, withDatabase } from '../files/database/database.js';
+import { isEncrypted, type StoredValue } from '../nodes/at-rest-keys.js';
 
 /* What the rows of a snapshot say about the Kubernetes cluster that has written them. */
 
@@ -19,20 +21,16 @@ const OBJECT_HEAD_BYTES = 16;
 /** The most combinations of an at-rest key and a resource that are sampled. */
 const MAX_SAMPLED_GROUPS = 10_000;
 
-export interface StoredValue {
-  readonly key: Buffer;
-  readonly value: Buffer;
-}
-
 export async function hasKubernetesData(fs: Fs, path: string): Promise<boolean> {
-  const isObject = ([, row]: Row): boolean => {
-    const head = valueBytesOf(row).toString('latin1', 0, OBJECT_HEAD_BYTES);
-    return BINARY_OBJECT.test(head) || (JSON_OBJECT.test(head) && keyOf(row).includes('registry/'));
-  };
   for (const end of ['last', 'first'] as const) {
-    for await (const row of rowsAtEnd(fs, path, end)) if (isObject(row)) return true;
+    for await (const row of rowsAtEnd(fs, path, end)) if (isObject(row[1])) return true;
   }
   return false;
+}
+
+function isObject(row: Buffer): boolean {
+  const head = valueBytesOf(row).toString('latin1', 0, OBJECT_HEAD_BYTES);
+  return BINARY_OBJECT.test(head) || (JSON_OBJECT.test(head) && keyOf(row).includes('registry/'));
 }
 
 /** Whether the last thing that happened to a database is a bump of its revision: an empty row. */
@@ -58,48 +56,63 @@ export async function* rowsAtEnd(fs: Fs, path: string, end: 'first' | 'last'): A
 }
 
 /**
- * Returns the oldest and the newest current value for each at-rest key and resource. One value for
- * each key would not do, because a key can be replaced under its old name. Earlier revisions do not
- * count, since their keys may be retired.
+ * Returns the oldest and the newest current object for each resource and at-rest key, or lack of
+ * one. One value for each key would not do, because a key can be replaced under its old name.
+ * Earlier revisions do not count, since their keys may be retired.
  */
-export async function encryptedSamples(fs: Fs, path: string): Promise<StoredValue[]> {
+export async function objectSamples(fs: Fs, path: string): Promise<StoredValue[]> {
   return withDatabase(fs, path, async (database) => {
     const bucket = await findBucket(database, 'key');
     if (bucket === undefined) return [];
     const ends = new Map<string, [oldest: string, newest: string]>();
-    for (const { group, revision } of await currentEncryptedRows(bucket)) {
+    const resources = new Map<string, string>();
+    for (const [key, { atRestKey, revision }] of await currentObjects(bucket)) {
+      const parent = key.slice(0, key.lastIndexOf('/'));
+      const resource = resources.get(parent) ?? resourceOf(key);
+      resources.set(parent, resource);
+      const group = atRestKey + resource;
       const [oldest = revision] = ends.get(group) ?? [];
       if (ends.has(group) || ends.size < MAX_SAMPLED_GROUPS) ends.set(group, [oldest, revision]);
     }
     const samples: StoredValue[] = [];
     for (const revision of new Set([...ends.values()].flat())) {
       const row = Buffer.from((await bucket.get(Buffer.from(revision, 'latin1'))) ?? []);
-      samples.push({ key: keyOf(row), value: valueBytesOf(row) });
+      const [key, value] = [Buffer.from(keyOf(row)), valueBytesOf(row)];
+      const head = Buffer.from(value.subarray(0, OBJECT_HEAD_BYTES));
+      samples.push({ key, value: isEncrypted({ key, value }) ? value : head });
     }
     return samples;
   });
 }
 
-interface EncryptedRow {
-  /** The at-rest key and the resource. */
-  readonly group: string;
+/** Returns the start of a key up to its resource, whatever the prefix of its API server is. */
+function resourceOf(key: string): string {
+  // `/kubernetes.io/secrets/…` could also be a custom resource below `/`.
+  const [prefix] = possiblePrefixes(key).filter((each) => each !== '/');
+  return prefix === undefined ? key.split('/', 3).join('/') : prefix + directoryOf(key, prefix);
+}
+
+interface ObjectRow {
+  /** Empty if the object is not encrypted. */
+  readonly atRestKey: string;
   /** The key of the row, in Latin-1. */
   readonly revision: string;
 }
 
-/** Returns the last row of each key whose value is encrypted, oldest first. */
-async function currentEncryptedRows(bucket: DatabaseBucket): Promise<Iterable<EncryptedRow>> {
-  const current = new Map<string, EncryptedRow>();
+/** Returns the last row of each key whose value is an object, oldest first. */
+async function currentObjects(bucket: DatabaseBucket): Promise<ReadonlyMap<string, ObjectRow>> {
+  const current = new Map<string, ObjectRow>();
   for await (const rows of bucket.rows({ reuses: true })) {
     for (const [revision, row] of rows) {
-      const encryption = encryptionOf(valueBytesOf(row));
-      if (encryption === undefined && current.size === 0) continue;
+      const hasObject = isObject(row);
+      if (!hasObject && current.size === 0) continue;
       const key = keyOf(row).toString('latin1');
       current.delete(key);
-      if (encryption === undefined) continue;
-      const group = [encryption.provider, encryption.key, ...key.split('/', 3)].join('/');
-      current.set(key, { group, revision: revision.toString('latin1') });
+      if (!hasObject) continue;
+      const encryption = encryptionOf(valueBytesOf(row));
+      const atRestKey = encryption === undefined ? '' : `${encryption.provider}:${encryption.key}:`;
+      current.set(key, { atRestKey, revision: revision.toString('latin1') });
     }
   }
-  return current.values();
+  return current;
 }

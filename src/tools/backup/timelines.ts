@@ -257,7 +257,7 @@ function kindOfChange(
 }
 
 /** Whether a restore has bumped the revision between two backups. */
-function hasNewBump(before: Manifest, { bumped_to }: Manifest): boolean {
+export function hasNewBump(before: Manifest, { bumped_to }: Manifest): boolean {
   if (bumped_to === undefined) return false;
   return bumped_to > before.revision || bumped_to !== (before.bumped_to ?? bumped_to);
 }

@@ -1,6 +1,8 @@
 import { isPlainList, isPlainObject, type PlainValue } from '../../base/plain-value.js';
 import { PROVIDERS, type ProviderKey, ProviderKeys } from './decryption-keys.js';
 import type { DecryptionKeys } from './encrypted-value.js';
+import { listAt, textAt, valueAt } from './object-fields.js';
+import type { Resource } from './resources.js';
 
 /** `EncryptionConfig` is the name in Kubernetes before 1.13. */
 const KINDS: readonly PlainValue[] = ['EncryptionConfiguration', 'EncryptionConfig'];
@@ -13,18 +15,101 @@ export class EncryptionConfigError extends Error {
   override readonly name = 'EncryptionConfigError';
 }
 
+/** The providers with which an API server reads one resource. */
+export interface Providers {
+  readonly keys: DecryptionKeys;
+  readonly kmsPlugins: readonly string[];
+  /** Whether values that are not encrypted can be read. */
+  readonly hasIdentity: boolean;
+}
+
+type GroupResource = Pick<Resource, 'plural' | 'group'>;
+
+/** An item of `resources`. */
+interface Rule {
+  readonly resources: readonly GroupResource[];
+  readonly keys: readonly ProviderKey[];
+  readonly kmsPlugins: readonly string[];
+  readonly hasIdentity: boolean;
+}
+
+/** As {@link DecryptionKeys}, it tries all its keys on any value. */
+export class EncryptionConfig extends ProviderKeys {
+  readonly #rules: readonly Rule[];
+
+  constructor(rules: readonly Rule[]) {
+    super(rules.flatMap(({ keys }) => keys));
+    this.#rules = rules;
+  }
+
+  /** The resources that it lists. Either part may be `*`. */
+  get resources(): GroupResource[] {
+    return this.#rules.flatMap(({ resources }) => resources);
+  }
+
+  /** Why an API server does not start with it, although its keys are valid. */
+  get refusal(): string | undefined {
+    const { resources } = this;
+    const isMasked = resources.some(({ group }, at) =>
+      resources
+        .slice(0, at)
+        .some((each) => each.plural === '*' && [group, '*'].includes(each.group)),
+    );
+    return isMasked ? 'a resource follows a wildcard that covers it' : undefined;
+  }
+
+  get allProviders(): Providers {
+    return { ...providersIn(this.#rules), hasIdentity: true };
+  }
+
+  /** The most specific name of a resource counts, with all the rules that have it. */
+  providersOf({ plural, group }: GroupResource): Providers {
+    const names = [
+      { plural, group },
+      { plural: '*', group },
+      { plural: '*', group: '*' },
+    ];
+    const matches = names.map((name) =>
+      this.#rules.filter(({ resources }) =>
+        resources.some((each) => each.plural === name.plural && each.group === name.group),
+      ),
+    );
+    return providersIn(matches.find((rules) => rules.length > 0) ?? []);
+  }
+}
+
+function providersIn(rules: readonly Rule[]): Providers {
+  return {
+    keys: new ProviderKeys(rules.flatMap(({ keys }) => keys)),
+    kmsPlugins: rules.flatMap(({ kmsPlugins }) => kmsPlugins),
+    hasIdentity: rules.length === 0 || rules.some(({ hasIdentity }) => hasIdentity),
+  };
+}
+
 /**
- * Reads the keys of an API server's EncryptionConfiguration.
+ * Reads an API server's EncryptionConfiguration.
  * @throws EncryptionConfigError
  */
-export function parseEncryptionConfig(config: PlainValue): DecryptionKeys {
+export function parseEncryptionConfig(config: PlainValue): EncryptionConfig {
   if (!isPlainObject(config) || !KINDS.includes(config.kind ?? null)) {
     throw new EncryptionConfigError('its kind is not EncryptionConfiguration');
   }
-  const keys = itemsOf(config, 'resources', '')
-    .flatMap(([resource, path]) => itemsOf(resource, 'providers', `${path}.`))
-    .flatMap(([provider, path]) => keysOf(provider, path));
-  return new ProviderKeys(keys);
+  return new EncryptionConfig(
+    itemsOf(config, 'resources', '').map(([rule, path]) => ruleOf(rule, path)),
+  );
+}
+
+function ruleOf(rule: PlainValue, path: string): Rule {
+  const providers = itemsOf(rule, 'providers', `${path}.`);
+  return {
+    resources: listAt(rule, 'resources').map((name) => {
+      const [plural = '', ...group] = String(name).split('.');
+      return { plural, group: group.join('.') };
+    }),
+    keys: providers.flatMap(([provider, where]) => keysOf(provider, where)),
+    kmsPlugins: providers.flatMap(([provider]) => textAt(provider, 'kms', 'name') ?? []),
+    hasIdentity: providers.some(([provider]) => isPlainObject(valueAt(provider, 'identity'))),
+  };
 }
 
 /** Returns the items of a list, each with its path in the file. */

@@ -38,6 +38,16 @@ export function builtInAt(directory: string): Resource | undefined {
   return BY_DIRECTORY.get(directory);
 }
 
+/**
+ * Returns the resources that an API server stores in a directory: none if that is not known, and
+ * two for the events.
+ */
+export function resourcesAt(directory: string): Pick<Resource, 'plural' | 'group'>[] {
+  const [group = '', plural] = directory.split('/');
+  if (group.includes('.') && plural !== undefined) return [{ plural, group }];
+  return BUILT_IN_RESOURCES.filter((resource) => resource.directory === directory);
+}
+
 /** Returns the regular English plural. */
 export function pluralOf(singular: string): string {
   if (/(s|x|z|ch|sh)$/.test(singular)) return `${singular}es`;

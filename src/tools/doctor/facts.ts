@@ -441,6 +441,8 @@ export interface Facts {
   readonly recentWrites?: RecentWrites | undefined;
   readonly resets?: readonly DrilledReset[] | undefined;
   readonly terminating?: readonly TerminatingNamespace[] | undefined;
+  /** Why this node's API server cannot read objects. Undefined if none were tried. */
+  readonly unreadableObjects?: readonly string[] | undefined;
   readonly directories: readonly DirectoryFacts[];
   /** What could not be examined, and why. */
   readonly omissions: readonly string[];

@@ -1,5 +1,6 @@
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, posix } from 'node:path';
 import type { PlainValue } from '../../base/plain-value.js';
+import { DEFAULT_REGISTRY_PREFIX } from '../decoding/object-key.js';
 import { type ProgramSettings, settingsOf } from './static-pod.js';
 
 /*
@@ -9,7 +10,7 @@ import { type ProgramSettings, settingsOf } from './static-pod.js';
 
 export const KUBEADM_MANIFESTS = '/etc/kubernetes/manifests';
 /** The name of the API server's manifest with kubeadm and RKE2, and its name with OpenShift. */
-export const API_SERVERS = ['kube-apiserver.yaml', 'kube-apiserver-pod.yaml'];
+const API_SERVERS = ['kube-apiserver.yaml', 'kube-apiserver-pod.yaml'];
 /**
  * The path of etcd's configuration file with k3s and RKE2, relative to each directory that the user
  * may name: `/var/lib/rancher/k3s`, its subdirectory `server`, and so on.
@@ -53,23 +54,50 @@ export function distributionOf(manifest: string): 'kubeadm' | 'openshift' | 'ran
   return /^(etcd|kube-apiserver)-pod\.yaml$/.test(basename(manifest)) ? 'openshift' : 'kubeadm';
 }
 
-/** Returns the path of the API server's EncryptionConfiguration, if the node has one. */
-export async function encryptionFileIn(node: NodeFiles, path: string): Promise<string | undefined> {
+/** How an API server stores its objects. */
+export interface StorageSettings {
+  /** The file that has the API server's flags. */
+  readonly source: string;
+  /** The path of its EncryptionConfiguration; undefined if it has none. */
+  readonly config: string | undefined;
+  /** The start of its keys in etcd, with a slash at both ends. Undefined if it is not known. */
+  readonly prefix: string | undefined;
+}
+
+export function storageSettingsOf(
+  source: string,
+  { values, file }: ProgramSettings,
+): StorageSettings {
+  const prefix = values.get('etcd-prefix') ?? DEFAULT_REGISTRY_PREFIX;
+  return {
+    source,
+    config: file('encryption-provider-config') || undefined,
+    prefix: prefix.includes('$') ? undefined : posix.join('/', prefix, '/'),
+  };
+}
+
+/** Returns undefined if the node has no API server whose settings are known. */
+export async function storageSettingsIn(
+  node: NodeFiles,
+  path: string,
+): Promise<StorageSettings | undefined> {
   const [first = path] = manifestsIn(node, path);
   const beside = (name: string): string => join(dirname(first), name);
   if (distributionOf(first) === 'rancher' && node.isFile(beside(RANCHER_KEYS)))
-    return beside(RANCHER_KEYS);
+    return { source: first, config: beside(RANCHER_KEYS), prefix: undefined };
   const own = basename(first).startsWith('etcd') ? [] : [first];
+  const found: StorageSettings[] = [];
   // Only regular files are read. `--static-pod` may name a pipe, which can be read only once, and
   // has already been read to find the endpoints.
-  for (const manifest of [...own, ...API_SERVERS.map(beside)]) {
+  for (const manifest of new Set([...own, ...API_SERVERS.map(beside)])) {
     if (!node.isFile(manifest)) continue;
-    for (const { file } of await settingsOf(await node.read(manifest), node.read)) {
-      const found = file('encryption-provider-config');
-      if (found !== '') return found;
+    for (const program of await settingsOf(await node.read(manifest), node.read)) {
+      const settings = storageSettingsOf(manifest, program);
+      if (settings.config !== undefined) return settings;
+      if (program.values.has('etcd-servers')) found.push(settings);
     }
   }
-  return undefined;
+  return found[0];
 }
 
 /** Returns the settings of the member that a manifest runs; undefined if it runs none. */

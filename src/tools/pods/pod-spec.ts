@@ -28,6 +28,8 @@ interface PodVariable {
 
 interface PodMount extends Mount {
   readonly isReadOnly: boolean;
+  /** Such as `File`. Undefined if only a part of the volume is mounted. */
+  readonly hostPathType: string | undefined;
   /** The name of the volume's PersistentVolumeClaim. */
   readonly claim: string | undefined;
   readonly path: FieldPath;
@@ -43,13 +45,17 @@ export interface PodContainer {
   /** Whether ConfigMaps or Secrets add further variables. */
   readonly hasEnvFrom: boolean;
   readonly mounts: readonly PodMount[];
+  readonly workingDirectory: string | undefined;
   readonly user: string | undefined;
   readonly groups: readonly string[];
 }
 
-export function containersOf(pod: PlainValue): PodContainer[] {
-  return listAt(pod, 'spec', 'containers').map((container, at) => {
-    const path = ['spec', 'containers', at];
+export function containersOf(
+  pod: PlainValue,
+  field: 'containers' | 'initContainers' = 'containers',
+): PodContainer[] {
+  return listAt(pod, 'spec', field).map((container, at) => {
+    const path = ['spec', field, at];
     const values = new Map<string, string | undefined>();
     const variables = listAt(container, 'env').map((variable, index) => {
       const [name, value] = [textAt(variable, 'name') ?? '', variableValue(pod, variable, values)];
@@ -72,6 +78,7 @@ export function containersOf(pod: PlainValue): PodContainer[] {
       variables,
       hasEnvFrom: listAt(container, 'envFrom').length > 0,
       mounts: listAt(container, 'volumeMounts').map((mount) => mountOf(pod, mount, values)),
+      workingDirectory: textAt(container, 'workingDir'),
       user: security('runAsUser'),
       groups: [security('runAsGroup') ?? '0', ...others].concat(security('fsGroup') ?? []),
     };
@@ -123,6 +130,7 @@ function mountOf(pod: PlainValue, mount: PlainValue, values: Values): PodMount {
     mountPath: posix.resolve('/', textAt(mount, 'mountPath') ?? ''),
     hostPath: root && !subPath.includes('$(') ? posix.join(root, subPath, '.') : undefined,
     isReadOnly: String(valueAt(mount, 'readOnly')) === 'true',
+    hostPathType: subPath === '' ? textAt(volumes[at], 'hostPath', 'type') : undefined,
     claim: textAt(volumes[at], 'persistentVolumeClaim', 'claimName'),
     path: ['spec', 'volumes', at, 'hostPath', 'path'],
   };

@@ -1,7 +1,7 @@
 import { isPlainList, type PlainValue } from '../../base/plain-value.js';
 import { objectAt } from '../decoding/object-fields.js';
-import { containersOf, type PodContainer, replaceVariables } from './pod-spec.js';
-import { pathOnMachine } from './volumes.js';
+import { containersOf, replaceVariables } from './pod-spec.js';
+import { type Mount, pathOnMachine } from './volumes.js';
 
 /*
  * Finds out how to reach etcd on a Kubernetes control-plane node, from the manifest of a static pod
@@ -31,6 +31,7 @@ export interface ProgramSettings {
 
 const ANY_ADDRESS = /^(https?:\/\/)(0\.0\.0\.0|\[::\])(?=:)/;
 const LOOPBACK = /^https?:\/\/(127\.0\.0\.1|\[::1\]|localhost):/;
+const FLAG = /^--?([a-z][\w.-]*)(?:=(.*))?$/s;
 /** The flags with which etcd and OpenShift's API server name a configuration file. */
 const FILE_FLAGS = ['config-file', 'openshift-config'];
 
@@ -44,19 +45,29 @@ export async function settingsOf(
   read: (path: string) => Promise<PlainValue>,
 ): Promise<ProgramSettings[]> {
   const containers = containersOf(document);
+  if (containers.length === 0) return [await programSettings(configured(document), [], read)];
   const programs: ProgramSettings[] = [];
-  for (const container of containers.length === 0 ? [null] : containers) {
-    const values = container === null ? configured(document) : flagsOf(container);
-    const file = (name: string) => {
-      const path = values.get(name) ?? '';
-      return (path.startsWith('/') && pathOnMachine(container?.mounts ?? [], path)) || path;
-    };
-    for (const path of FILE_FLAGS.map(file).filter(Boolean)) {
-      for (const [name, value] of configured(await read(path))) values.set(name, value);
-    }
-    programs.push({ values, file });
+  for (const { variables, command, args, mounts } of containers) {
+    const values = new Map(listedSettings(variables, [...command, ...args]));
+    programs.push(await programSettings(values, mounts, read));
   }
   return programs;
+}
+
+/** Adds the settings of any configuration file to the flags and variables in `values`. */
+export async function programSettings(
+  values: Map<string, string>,
+  mounts: readonly Mount[],
+  read: (path: string) => Promise<PlainValue>,
+): Promise<ProgramSettings> {
+  const file = (name: string) => {
+    const path = values.get(name) ?? '';
+    return (path.startsWith('/') && pathOnMachine(mounts, path)) || path;
+  };
+  for (const path of FILE_FLAGS.map(file).filter(Boolean)) {
+    for (const [name, value] of configured(await read(path))) values.set(name, value);
+  }
+  return { values, file };
 }
 
 /**
@@ -110,35 +121,45 @@ function ofMember({ values, file }: ProgramSettings): PodConnection | undefined 
 /** Returns the settings of a configuration file by the names of their flags. */
 function configured(document: PlainValue): Map<string, string> {
   const values = new Map<string, string>();
-  for (const section of [[], ['client-transport-security'], ['apiServerArguments']]) {
+  const sections = ['client-transport-security', 'peer-transport-security', 'apiServerArguments'];
+  for (const section of [[], ...sections.map((name) => [name])]) {
+    const prefix = section[0]?.startsWith('peer-') ? 'peer-' : '';
     for (const [name, value] of Object.entries(objectAt(document, ...section))) {
-      if (typeof value === 'string' || isPlainList(value)) values.set(name, String(value));
+      if (typeof value === 'string' || isPlainList(value)) values.set(prefix + name, String(value));
     }
   }
   return values;
 }
 
 /**
- * Returns the variables and flags of a container. etcd also takes flags from `ETCD_*` variables.
+ * Returns the variables of a program, and then its flags. etcd also takes flags from `ETCD_*`
+ * variables. An argument that is no flag has the name ''.
  */
-function flagsOf({ variables, command, args }: PodContainer): Map<string, string> {
-  const flags = new Map<string, string>();
+export function listedSettings(
+  variables: readonly { readonly name: string; readonly value: string | undefined }[],
+  command: readonly { readonly text: string }[],
+): [name: string, value: string][] {
+  const settings: [string, string][] = [];
   for (const { name, value } of variables) {
     if (!value) continue;
-    flags.set(name, value);
+    settings.push([name, value]);
     if (name.startsWith('ETCD_'))
-      flags.set(name.slice(5).toLowerCase().replaceAll('_', '-'), value);
+      settings.push([name.slice(5).toLowerCase().replaceAll('_', '-'), value]);
   }
-  const given = [...command, ...args].map(({ text }) => text);
+  const environment = new Map(settings);
+  const given = command.map(({ text }) => text);
   const isScript = /(^|\/)(ba|da|a)?sh$/.test(given[0] ?? '');
   const expand = (word: string) =>
-    replaceVariables(word, /\$\{?(\w+)\}?/g, (name) => flags.get(name));
+    replaceVariables(word, /\$\{?(\w+)\}?/g, (name) => environment.get(name));
   const words = isScript ? given.flatMap(wordsOfScript).map(expand) : given;
   for (const [index, word] of words.entries()) {
-    const [, name, value = words[index + 1]] = /^--?([a-z-]+)(?:=(.*))?$/s.exec(word) ?? [];
-    if (name !== undefined && value !== undefined) flags.set(name, value);
+    const [, name, value = words[index + 1]] = FLAG.exec(word) ?? [];
+    const previous = FLAG.exec(words[index - 1] ?? '');
+    const isValue = previous !== null && previous[2] === undefined;
+    if (name !== undefined && value !== undefined) settings.push([name, value]);
+    else if (name === undefined && index > 0 && !isValue) settings.push(['', word]);
   }
-  return flags;
+  return settings;
 }
 
 /**

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { IS_WINDOWS } from '../../../src/base/platform/system.js';
 import { run, succeed } from '../../safety/support.js';
 import { listed } from '../backup-scene.js';
-import { controlPlane, Node } from './node.js';
+import { controlPlane, encryptionConfig, Node, put } from './node.js';
 
 describe.skipIf(IS_WINDOWS)('a drill of Kubernetes', () => {
   it.each([
@@ -81,6 +81,9 @@ describe.skipIf(IS_WINDOWS)('a drill of Kubernetes', () => {
       stderr: expect.stringMatching(/aescbc key key1.*KMS plugin vault.*--include-control-plane/s),
     });
     expect(await verify('--drill --quiet')).toEqual({ exitCode: 0, stdout: '', stderr: '' });
+    await backUpNode();
+    expect((await verify('--drill')).stdout).toContain('lacks the KMS plugin vault');
+    put(node.config, encryptionConfig('key1').replace('{"aescbc"', '{"kms":{"name":"vault"}},$&'));
     await backUpNode();
     expect(await verify('--drill')).toMatchObject({
       exitCode: 0,

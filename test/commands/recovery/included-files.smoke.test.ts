@@ -17,7 +17,7 @@ import { IS_WINDOWS } from '../../../src/base/platform/system.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { ARCHIVE_LIMITS, storeArchive } from '../../../src/tools/backup/included/archive.js';
 import { Inclusion } from '../../../src/tools/backup/included/inclusion.js';
-import { addControlPlane } from '../../../src/tools/pods/control-plane-files.js';
+import { addControlPlane } from '../../../src/tools/nodes/control-plane-files.js';
 import { openStore } from '../../../src/tools/stores/open-store.js';
 import { expectRefusal, run, succeed } from '../../safety/support.js';
 import { ManualClock } from '../../support/manual-clock.js';
@@ -362,6 +362,30 @@ describe.skipIf(IS_WINDOWS)('backup follow', () => {
     const { stdout, stderr } = await restore(`${node.flag} --time=${time}`);
     await succeed(/backup restore .*/.exec(stdout)?.[0] ?? stderr);
     expect(contentsOf(node.root)).toEqual(before);
+  });
+
+  it('leaves files deleted that nothing needs, but not those of a node that is being wiped', async () => {
+    const { root, store, key, node, backUp, restore } = await controlPlane();
+    const [clock, keys] = [new ManualClock(Date.now()), { recipients: [key.recipient] }];
+    const inclusion = new Inclusion({ paths: [], staticPods: node.manifests, keys, clock });
+    const backup = await backUp(key.write);
+    const [copy, old, admin] = [
+      put(join(node.manifests, 'etcd.yaml.bak')),
+      put(node.path('etc/kubernetes/pki/old.pub')),
+      node.path('etc/kubernetes/admin.conf'),
+    ];
+    const restoredAfter = async (millis: number, ...deleted: string[]) => {
+      clock.advance(millis);
+      for (const path of deleted) rmSync(path, { recursive: true });
+      await inclusion.store(await openStore(store), backup);
+      rmSync(`${root}/out`, { recursive: true, force: true });
+      await restore(`--files-to=${root}/out`);
+      return [copy, old, admin, node.config].map((path) => existsSync(`${root}/out${path}`));
+    };
+    expect(await restoredAfter(0)).toEqual([true, true, true, true]);
+    expect(await restoredAfter(1000, old)).toEqual([true, false, true, true]);
+    expect(await restoredAfter(3_600_000, copy, admin)).toEqual([false, false, false, true]);
+    expect(await restoredAfter(1000, node.root)).toEqual([false, false, true, true]);
   });
 
   async function inclusionOfOneFile() {

@@ -82,7 +82,7 @@ export class Node {
       this.path('var/lib/kubelet/pki/current.pem'),
     );
     this.setKeys('key1');
-    this.#pod(
+    this.setPod(
       'kube-apiserver',
       [
         `--encryption-provider-config=${this.config}`,
@@ -95,7 +95,7 @@ export class Node {
       '--data-dir=/mounted',
       '--listen-client-urls=http://127.0.0.1:1',
     ];
-    this.#pod(
+    this.setPod(
       'etcd',
       [
         ...flags,
@@ -122,9 +122,17 @@ export class Node {
     return contents;
   }
 
-  #pod(name: string, flags: string[], path: string, mountPath = path): void {
+  addFlags(...flags: string[]): void {
+    const manifest = join(this.manifests, 'kube-apiserver.yaml');
+    const pod = JSON.parse(readFileSync(manifest, 'utf8'));
+    pod.spec.containers[0].command.push(...flags);
+    put(manifest, JSON.stringify(pod));
+  }
+
+  /** Writes the manifest of a pod with one volume. */
+  setPod(name: string, flags: string[], path: string, mountPath = path, type?: string): void {
     const containers = [{ name, command: [name, ...flags], volumeMounts: [{ name, mountPath }] }];
-    const spec = { containers, volumes: [{ name, hostPath: { path } }] };
+    const spec = { containers, volumes: [{ name, hostPath: { path, type } }] };
     put(join(this.manifests, `${name}.yaml`), JSON.stringify({ kind: 'Pod', spec }));
   }
 }

@@ -16,6 +16,7 @@ import { succeed } from '../../safety/support.js';
 import { binaryPath } from '../../support/binary.js';
 import { ALL_RELEASES, describeReleases } from '../../support/describe-releases.js';
 import { buildEarlierServer, hasEarlierCommit } from '../../support/earlier-build.js';
+import { PATIENT_COMMAND } from '../../support/patience.js';
 import { type RealEtcdOptions, startRealEtcd } from '../../support/real-etcd.js';
 import { REAL_ENVIRONMENT } from '../../support/real-programs.js';
 import { scaled } from '../../support/scale.js';
@@ -142,6 +143,48 @@ describeReleases('snapshot files', ALL_RELEASES, (release) => {
     expect([header.revision, atob(kvs[0].value)]).toEqual([3 + bump, 'b']);
   });
 });
+
+it.skipIf(!hasEarlierCommit())(
+  '1c24cb78 shares a store with this release, which judges its files',
+  async () => {
+    const { root, store, key, node, endpoint, secret, backUpNode, verify } = await controlPlane();
+    const server = await buildEarlierServer(join(root, 'earlier'), '1c24cb78');
+    const earlier = (...argv: string[]) =>
+      execa(process.execPath, [join(dirname(server), 'etcdkit.js'), 'backup', ...argv], {
+        env: { XDG_STATE_HOME: `${root}/state` },
+      });
+    const pss = put(node.path('srv/pss.yaml'));
+    const admission = put(
+      node.path('srv/admission.yaml'),
+      'kind: AdmissionConfiguration\nplugins: [{path: pss.yaml}]',
+    );
+    node.addFlags(`--admission-control-config-file=${admission}`);
+    put(node.path('etc/systemd/system/kubelet.service'), '[Service]\nExecStart=/usr/bin/kubelet');
+    await secret('db', 'key1');
+    await earlier(
+      'run',
+      `--endpoints=${endpoint}`,
+      PATIENT_COMMAND,
+      `--to=${store}`,
+      key.write,
+      node.flag,
+      '--include-control-plane',
+    );
+    expect(await verify('--drill')).toMatchObject({
+      exitCode: 1,
+      stdout: expect.stringContaining(`needs ${pss}`),
+    });
+
+    const latest = await backUpNode(node, '--keep-last=1');
+    expect(await verify('--drill')).toMatchObject({ exitCode: 0, stderr: '' });
+    expect((await earlier('verify', store, key.read, '--all', '--drill')).stdout).toContain(
+      latest.name,
+    );
+    const before = node.lose();
+    await earlier('restore', store, key.read, node.flag, '--with-files');
+    expect(contentsOf(node.root)).toEqual(before);
+  },
+);
 
 it.skipIf(!hasEarlierCommit())(
   'e78380e0 restores, verifies and prunes a store with included and imported files',

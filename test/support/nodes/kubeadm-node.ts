@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { basename, dirname } from 'node:path';
 import { parse } from 'yaml';
 import { shellWord } from '../../../src/base/shell-word.js';
 import { canMakeNamespaces } from '../container-tools.js';
@@ -24,7 +25,20 @@ const addressOf = (index: number): string => `192.0.2.${index + 1}`;
 const nameOf = (index: number): string => `cp${index + 1}`;
 const peerUrlOf = (index: number): string => `https://${addressOf(index)}:2380`;
 
-function configurationOf(index: number): string {
+/** What a node has beyond kubeadm's defaults. */
+export interface NodeExtras {
+  readonly apiServerFlags?: Readonly<Record<string, string>>;
+  /** By path. Their directories become volumes of the API server. */
+  readonly files?: Readonly<Record<string, string>>;
+}
+
+function configurationOf(index: number, { apiServerFlags, files = {} }: NodeExtras): string {
+  const volumes = [...new Set(Object.keys(files).map(dirname))].map((path) => ({
+    name: basename(path),
+    hostPath: path,
+    mountPath: path,
+    readOnly: true,
+  }));
   const listOf = (flags: object) => Object.entries(flags).map(([name, value]) => ({ name, value }));
   // The nodes share 127.0.0.1.
   const localUrl = `https://127.0.0.1:${2379 + 10 * index}`;
@@ -59,9 +73,11 @@ function configurationOf(index: number): string {
         extraArgs: listOf({
           'etcd-servers': localUrl,
           'encryption-provider-config': `${ENCRYPTION_DIRECTORY}/enc.yaml`,
+          ...apiServerFlags,
         }),
         extraVolumes: [
           { name: 'enc', hostPath: ENCRYPTION_DIRECTORY, mountPath: ENCRYPTION_DIRECTORY },
+          ...volumes,
         ],
       },
     },
@@ -75,10 +91,12 @@ function configurationOf(index: number): string {
 export async function kubeadmNode(
   network: string,
   earlier: readonly Machine[] = [],
+  extras: NodeExtras = {},
 ): Promise<Machine> {
   const [index, first] = [earlier.length, earlier[0]];
   const node = await Machine.create(network, nameOf(index));
-  await node.write('kubeadm.yaml', configurationOf(index));
+  await node.write('kubeadm.yaml', configurationOf(index, extras));
+  for (const [path, text] of Object.entries(extras.files ?? {})) await node.write(path, text);
   await setAtRestKeys(node, 'key1');
   await first?.run(`cp -a --parents /etc/kubernetes/pki/${SHARED_KEYS} ${shellWord(node.root)}`);
   // The phase that writes these would start the kubelet.
@@ -119,4 +137,14 @@ export async function startPod(node: Machine, name: 'etcd' | 'kube-apiserver'): 
 export function kubernetesFiles(node: Machine, root = '/'): Promise<string> {
   return node.run(`cd ${root}
     find etc/kubernetes var/lib/kubelet -printf '%p %M %U %l\\n' -type f -exec sha256sum {} + | sort`);
+}
+
+export const SUPER_ADMIN = 'kubectl --kubeconfig=/etc/kubernetes/super-admin.conf';
+
+export async function startApiServer(node: Machine): Promise<Service> {
+  const server = await startPod(node, 'kube-apiserver');
+  const check = `${SUPER_ADMIN} get --raw /readyz; ${SUPER_ADMIN} get --raw /api/v1/namespaces/default`;
+  await server.until('the API server listens', () => server.log().includes('Serving securely'));
+  await server.until('the API server is ready', () => node.run(check).then(Boolean));
+  return server;
 }

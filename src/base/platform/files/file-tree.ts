@@ -25,6 +25,10 @@ export function treePath(path: string): string {
 export class FileTree {
   readonly #entries = new Map<string, TreeEntry>();
 
+  get size(): number {
+    return this.#entries.size;
+  }
+
   /** A directory comes before its content. */
   get entries(): TreeEntry[] {
     return [...this.#entries.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
@@ -52,6 +56,18 @@ export class FileTree {
   /** Returns the entry with exactly this {@link treePath}. */
   get(path: string): TreeEntry | undefined {
     return this.#entries.get(path);
+  }
+
+  /** Whether a path leads to a file or a directory. */
+  has(path: string): boolean {
+    return this.find(path) !== undefined;
+  }
+
+  /** Returns the sorted names in a directory; none for any other path. */
+  namesIn(directory: string): string[] {
+    const parent = this.find(directory)?.path;
+    const paths = [...this.#entries.keys()].filter((path) => posix.dirname(path) === parent);
+    return paths.map((path) => posix.basename(path)).sort();
   }
 
   /** Returns the file or directory that a path leads to, through any links. */

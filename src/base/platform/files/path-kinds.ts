@@ -1,6 +1,6 @@
 import { existsSync, statSync } from 'node:fs';
 
-/* Both follow symbolic links, and return false for a path that this user may not examine. */
+/* All follow symbolic links, and return false for a path that this user may not examine. */
 
 export function isFile(path: string): boolean {
   return existsSync(path) && statSync(path).isFile();
@@ -8,4 +8,8 @@ export function isFile(path: string): boolean {
 
 export function isDirectory(path: string): boolean {
   return existsSync(path) && statSync(path).isDirectory();
+}
+
+export function isPresent(path: string): boolean {
+  return existsSync(path);
 }

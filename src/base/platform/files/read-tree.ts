@@ -16,10 +16,20 @@ export interface TreeLimits {
   readonly maxEntries: number;
 }
 
+export interface AdditionOptions {
+  /** Limits for this addition alone. */
+  readonly limits?: TreeLimits | undefined;
+  /** Says whether something in a directory is left out. */
+  readonly skips?: ((path: string) => Promise<boolean>) | undefined;
+  /** Gets the problems in place of {@link TreeReader.problems}. */
+  readonly problems?: Set<string> | undefined;
+}
+
 class LimitReached extends Error {}
 
 /** What one call of {@link TreeReader.add} has read so far. */
-interface Addition {
+interface Addition extends AdditionOptions {
+  readonly problems: Set<string>;
   readonly entries: Map<string, TreeEntry>;
   /** The directories that have been listed, so that a loop of links ends. */
   readonly listed: Set<string>;
@@ -42,13 +52,25 @@ export class TreeReader {
   }
 
   /** Adds a file, or a directory with its content. Adds none of it if that would pass a limit. */
-  async add(path: string, need: 'required' | 'if-present'): Promise<void> {
-    const addition: Addition = { entries: new Map(), listed: new Set(), bytes: 0 };
+  async add(
+    path: string,
+    need: 'required' | 'if-present',
+    options: AdditionOptions = {},
+  ): Promise<void> {
+    const { problems = this.problems } = options;
+    const addition: Addition = {
+      ...options,
+      problems,
+      entries: new Map(),
+      listed: new Set(),
+      bytes: 0,
+    };
     try {
-      await this.#visit(resolve(path), need, addition);
+      // The directories and links that lead to nothing are of no use.
+      if (!(await this.#visit(resolve(path), need, addition))) return;
     } catch (error) {
       if (!(error instanceof LimitReached)) throw error;
-      this.problems.add(`${path} would pass the limit of ${error.message}`);
+      problems.add(`${path} would pass the limit of ${error.message}`);
       return;
     }
     for (const entry of addition.entries.values()) this.tree.add(entry);
@@ -56,22 +78,30 @@ export class TreeReader {
     this.#used.entries += addition.entries.size;
   }
 
-  async #visit(path: string, need: 'required' | 'if-present', addition: Addition): Promise<void> {
+  /** Returns whether the path could be read. */
+  async #visit(
+    path: string,
+    need: 'required' | 'if-present',
+    addition: Addition,
+  ): Promise<boolean> {
     try {
       const { realPath, kind } = await this.#follow(path, addition);
       if (kind === undefined && need === 'required')
-        this.problems.add(`${path} is neither a regular file nor a directory`);
-      if (kind !== 'directory' || addition.listed.has(realPath)) return;
+        addition.problems.add(`${path} is neither a regular file nor a directory`);
+      if (kind !== 'directory' || addition.listed.has(realPath)) return kind !== undefined;
       addition.listed.add(realPath);
       for (const name of await readdir(realPath)) {
+        const inside = join(realPath, name);
+        if (await addition.skips?.(inside)) continue;
         // A name that is not UTF-8 cannot be opened, and must not pass for a file that has vanished.
-        const isMangled = name.includes('\uFFFD');
-        await this.#visit(join(realPath, name), isMangled ? 'required' : 'if-present', addition);
+        await this.#visit(inside, name.includes('\uFFFD') ? 'required' : 'if-present', addition);
       }
+      return true;
     } catch (error) {
       if (!isSystemError(error)) throw error;
-      if (need === 'if-present' && isErrno(error, 'ENOENT', 'ENOTDIR', 'ELOOP')) return;
-      this.problems.add(fileErrorText('read', path, error));
+      if (need === 'required' || !isErrno(error, 'ENOENT', 'ENOTDIR', 'ELOOP'))
+        addition.problems.add(fileErrorText('read', path, error));
+      return false;
     }
   }
 
@@ -110,13 +140,19 @@ export class TreeReader {
     if (kind === undefined) return undefined;
 
     const { maxBytes, maxEntries } = this.#limits;
-    if (this.#used.entries + addition.entries.size >= maxEntries)
-      throw new LimitReached(`${maxEntries} files and directories`);
-    const room = maxBytes - this.#used.bytes - addition.bytes;
+    const own = addition.limits ?? this.#limits;
+    const entries = addition.entries.size;
+    if (this.#used.entries + entries >= maxEntries || entries >= own.maxEntries) {
+      const limit = entries >= own.maxEntries ? own.maxEntries : maxEntries;
+      throw new LimitReached(`${limit} files and directories`);
+    }
+    const room = Math.min(maxBytes - this.#used.bytes, own.maxBytes) - addition.bytes;
     const content =
       kind === 'file' && stats.size > room ? undefined : await contentOf(realPath, kind, room);
-    if (content === undefined || content.length > room)
-      throw new LimitReached(`${maxBytes / MIB} MiB`);
+    if (content === undefined || content.length > room) {
+      const limit = room + addition.bytes === own.maxBytes ? own.maxBytes : maxBytes;
+      throw new LimitReached(`${limit / MIB} MiB`);
+    }
 
     const { uid, gid, mode, mtimeMs } = stats;
     const entry = {

@@ -10,10 +10,10 @@ import { dirname, join } from 'node:path';
 import { isDirectory, isFile } from '../../../base/platform/files/path-kinds.js';
 import type { DecryptionKeys } from '../../../tools/decoding/encrypted-value.js';
 import {
-  encryptionFileIn,
   KUBEADM_MANIFESTS,
   manifestsIn,
   type NodeFiles,
+  storageSettingsIn,
 } from '../../../tools/pods/node-layout.js';
 import { connectionOf, type PodConnection, settingsOf } from '../../../tools/pods/static-pod.js';
 import { readConfigFile } from '../../decoding/config-file.js';
@@ -61,7 +61,7 @@ export async function keysOfCluster(
   terminal: Terminal,
 ): Promise<DecryptionKeys | undefined> {
   try {
-    const file = stored || (await encryptionFileIn(THIS_NODE, path || KUBEADM_MANIFESTS));
+    const file = stored || (await storageSettingsIn(THIS_NODE, path || KUBEADM_MANIFESTS))?.config;
     if (file === undefined) return undefined;
     const keys = await readEncryptionConfig(file);
     return { decrypt: keys.decrypt.bind(keys), firstFailure: undefined };

@@ -7,12 +7,15 @@ import type { Clock } from '../../../base/platform/time/clock.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
-import { addControlPlane } from '../../pods/control-plane-files.js';
+import { addControlPlane } from '../../nodes/control-plane-files.js';
+import type { Layout } from '../../nodes/needs/layout.js';
+import { needsOf } from '../../nodes/needs/node-needs.js';
 import { isEncryptionConfig } from '../../pods/copied-node.js';
 import { type BackupStore, StoreError } from '../../stores/store.js';
 import type { Manifest } from '../manifest.js';
 import { ARCHIVE_LIMITS, storeArchive } from './archive.js';
 import { type Archive, archivesIn, nodeName } from './archive-name.js';
+import { DeletedFiles } from './deleted-files.js';
 
 /** A mount that hangs must not hold up the backup of the data. */
 const READ_MILLIS = 20_000;
@@ -46,6 +49,8 @@ export interface IncludedFiles {
   readonly count: number;
   /** Says which files are not stored. The backup of the data is complete in spite of it. */
   readonly failure: ToolError | undefined;
+  /** What is left out although some program may need it. Each is given once. */
+  readonly warnings?: readonly string[];
 }
 
 /** A backup, and the revision that its cluster is known to have reached. */
@@ -55,6 +60,8 @@ interface Reading {
   readonly tree: FileTree;
   readonly pods: number;
   readonly problems: readonly string[];
+  readonly warnings?: readonly string[];
+  readonly layout?: Layout | undefined;
 }
 
 /** Stores the files of this node beside the backups that one process makes or extends. */
@@ -67,6 +74,8 @@ export class Inclusion {
   #lastComplete: Archive | null | undefined;
   /** Set while a read runs past its time limit. Each further read would block another thread. */
   #isStuck = false;
+  readonly #deleted = new DeletedFiles();
+  #warnings: readonly string[] = [];
   #period = { startMillis: Number.NEGATIVE_INFINITY, archives: 0 };
 
   constructor(options: InclusionOptions) {
@@ -85,7 +94,10 @@ export class Inclusion {
       if (earlier.some(({ backup }) => backup === state.name))
         return { count: 0, failure: undefined };
       const problems = [...reading.problems, ...(await this.#missingPods(store, reading))];
-      return await this.#storeChanges(store, state, { ...reading, problems });
+      const stored = await this.#storeChanges(store, state, { ...reading, problems });
+      const warnings = reading.warnings?.filter((each) => !this.#warnings.includes(each)) ?? [];
+      this.#warnings = reading.warnings ?? this.#warnings;
+      return { ...stored, warnings: warnings.map(shownText) };
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       return { count: 0, failure: failureOf([...reading.problems, error.message]) };
@@ -125,10 +137,16 @@ export class Inclusion {
       failure: failureOf([...problems, ...more]),
     });
     const isComplete = problems.length === 0;
-    if (tree.files.length === 0 && !isComplete) return result();
-
     const before = this.#stored.get(backup);
+    if (before === undefined && tree.files.length === 0 && !isComplete) return result();
     if (before !== undefined) {
+      const now = {
+        tree,
+        isComplete,
+        hasAllPods: pods > 0 && pods >= (this.#lastComplete ?? before).pods,
+        neededIn: (files: FileTree) => neededPaths(files, reading.layout),
+      };
+      await this.#deleted.keep(before.tree, now, clock.monotonicMillis());
       const changed = changedFiles(before.tree, tree);
       const isRepaired = isComplete && before.problems.length > 0;
       if (changed.length === 0 && !isRepaired) return result();
@@ -136,7 +154,6 @@ export class Inclusion {
         return result(
           `${changed[0]?.path} has changed again, after ${CHANGES.maxArchives} changes in an hour`,
         );
-      keepDeletedFiles(before.tree, tree);
     }
 
     const kind = { isControlPlane: staticPods !== undefined, pods, isComplete };
@@ -187,35 +204,36 @@ export class Inclusion {
   async #read(): Promise<Reading> {
     const { paths, staticPods } = this.#options;
     const reader = new TreeReader(ARCHIVE_LIMITS);
-    // The control plane comes first, so that no other file uses up the limits before it.
-    const { member = this.#node, pods = 0 } = staticPods
-      ? await addControlPlane(reader, staticPods)
-      : {};
-    this.#node = nodeName(member);
-    for (const path of paths) await reader.add(path, 'required');
-    return { tree: reader.tree, pods, problems: [...reader.problems] };
+    if (staticPods === undefined) {
+      for (const path of paths) await reader.add(path, 'required');
+      return { tree: reader.tree, pods: 0, problems: [...reader.problems] };
+    }
+    const { member, pods, warnings, node } = await addControlPlane(reader, staticPods, paths);
+    this.#node = nodeName(member ?? this.#node);
+    return {
+      tree: reader.tree,
+      pods,
+      problems: [...reader.problems],
+      warnings,
+      layout: node?.layout,
+    };
   }
 }
 
-/**
- * A deletion may be the very accident from which the node has to be restored. So deleted files stay
- * until the next full backup, as long as they fit.
- */
-function keepDeletedFiles(before: FileTree, after: FileTree): void {
-  const deleted = before.entries.filter(({ path }) => after.get(path) === undefined);
-  const all = [...after.entries, ...deleted];
-  const bytes = all.reduce((sum, { content }) => sum + content.length, 0);
-  if (all.length > ARCHIVE_LIMITS.maxEntries || bytes > ARCHIVE_LIMITS.maxBytes) return;
-  for (const entry of deleted) after.add(entry);
+async function neededPaths(tree: FileTree, layout: Layout | undefined): Promise<string[]> {
+  const { needs = [] } = layout === undefined ? {} : await needsOf(tree, layout, hostname());
+  return needs.filter(({ lack }) => lack !== 'harmless').map(({ path }) => path);
 }
 
-/** Returns the files that are new or different. */
+/** Returns the files that are new, different or gone. */
 function changedFiles(before: FileTree, after: FileTree): FileTree['files'] {
-  return after.files.filter(({ path, kind, content, uid, gid, mode }) => {
+  const gone = before.files.filter(({ path }) => after.get(path) === undefined);
+  const different = after.files.filter(({ path, kind, content, uid, gid, mode }) => {
     const old = before.get(path);
     const hasSameAccess = old?.uid === uid && old.gid === gid && old.mode === mode;
     return !(hasSameAccess && old.kind === kind && old.content.equals(content));
   });
+  return [...different, ...gone];
 }
 
 function failureOf(problems: readonly string[]): ToolError | undefined {

@@ -140,5 +140,5 @@ function originText(timelines: readonly StoreTimeline[], timeline: StoreTimeline
   const isLatest = timeline === timelines.at(-1);
   if (looksReset(timelines, timeline))
     return `may have begun with an empty cluster${isLatest ? '; "backup verify" checks that' : ''}`;
-  return `has no recorded branch point; "backup verify${isLatest ? '' : ' --all'}" looks for it`;
+  return `has no recorded branch point yet, which puts no backup at risk; "backup verify${isLatest ? '' : ' --all'}" looks for it`;
 }

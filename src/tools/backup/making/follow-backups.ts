@@ -100,8 +100,10 @@ export async function followBackups(job: FollowJob): Promise<void> {
     async storeFiles(name, revision) {
       if (job.inclusion === undefined) return;
       areFilesCheckedAfterSignal = false;
-      const { archive, count, failure } = await job.inclusion.store(store, { name, revision });
+      const files = await job.inclusion.store(store, { name, revision });
+      const { archive, count, failure, warnings = [] } = files;
       if (archive !== undefined) onEvent({ kind: 'files', archive, count });
+      for (const warning of warnings) onEvent({ kind: 'warning', warning });
       if (failure !== undefined && failure.message !== filesFailure?.message) report(failure);
       filesFailure = failure;
       areFilesCheckedAfterSignal = job.signal.aborted;

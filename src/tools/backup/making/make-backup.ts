@@ -121,6 +121,7 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
   await record({ ...backupOutcome(newer ?? manifest), isSuccess, isReset }).catch(remember);
   if (earlier !== undefined) onEvent({ kind: 'saved', manifest });
   if (files?.archive) onEvent({ kind: 'files', archive: files.archive, count: files.count });
+  for (const warning of files?.warnings ?? []) onEvent({ kind: 'warning', warning });
   if (earlier === undefined) return { manifest, laterFailures, files };
   const warnings = [
     historyWarning(store, earlier, manifest),

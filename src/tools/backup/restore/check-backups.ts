@@ -27,7 +27,7 @@ import { keyText, v2Warning } from '../manifest.js';
 import { restorablePeriod } from '../metrics/backup-metrics.js';
 import { updateMetricsFile } from '../metrics/metrics-file.js';
 import { chainsWithin } from '../retention/recovery-window.js';
-import { type Chain, furthestOf } from '../segments/chain.js';
+import { type Chain, furthestOf, lastMillis } from '../segments/chain.js';
 import { SegmentDamage } from '../segments/continuation.js';
 import { IndexCheck, type IndexCheckOptions } from '../segments/index-check.js';
 import { rebuildDatabase } from '../segments/rebuild-database.js';
@@ -50,7 +50,7 @@ import {
 } from '../window.js';
 import {
   checkArchives,
-  checkAtRestKeys,
+  checkNodes,
   type DrilledState,
   drilledState,
   type FileCheck,
@@ -401,7 +401,8 @@ async function* checkTargets(
   lost: Set<string>,
   options: CheckOptions,
 ): AsyncGenerator<BackupCheck> {
-  for (const target of targets) yield* checkTarget(target, lost, options);
+  for (const target of targets)
+    yield* checkTarget(target, target === targets.at(-1), lost, options);
   const { store, inventory, isNamed } = targets[0] ?? {};
   if (store === undefined || inventory === undefined || isNamed || !isLatest(options.state ?? {}))
     return;
@@ -434,6 +435,7 @@ interface Findings {
 /** Checks one backup, records the result, and yields it for the snapshot, changes and files. */
 async function* checkTarget(
   target: BackupTarget,
+  isLast: boolean,
   lost: Set<string>,
   options: CheckOptions,
 ): AsyncGenerator<BackupCheck> {
@@ -441,7 +443,8 @@ async function* checkTarget(
   const findings = await examine(target, options);
   const { chain, snapshot, changes } = findings;
   const doubt = chain?.manifest.doubt;
-  const files = snapshot instanceof Error ? [] : await checkFiles(target, snapshot, options);
+  const files =
+    snapshot instanceof Error ? [] : await checkFiles(target, snapshot, isLast, options);
   // A backup that another program prunes during the check looks damaged, but is not.
   const looksDamaged =
     snapshot instanceof BackupDamage ||
@@ -480,12 +483,17 @@ async function* checkTarget(
 async function checkFiles(
   target: BackupTarget,
   { drilled }: CheckedSnapshot,
+  isLast: boolean,
   options: CheckOptions,
 ): Promise<FileCheck[]> {
   const checks: FileCheck[] = [];
   for await (const check of checkArchives(target, options)) checks.push(check);
   if (drilled === undefined || checks.some(({ state }) => state !== 'sound')) return checks;
-  for await (const check of checkAtRestKeys(target, drilled, options)) checks.push(check);
+  for await (const check of checkNodes(target, drilled, isLast, options)) {
+    // Whether a node would start replaces the result that its archive is intact.
+    const at = checks.findIndex(({ part, node }) => part === check.part && node === check.node);
+    checks[at < 0 ? checks.length : at] = check;
+  }
   return checks;
 }
 
@@ -560,21 +568,31 @@ async function checkSnapshot(
     const drill =
       startMember &&
       (async (snapshot: string, facts: SnapshotFacts) => {
-        const { drillSnapshot } = await import('./drill.js');
+        const { drillSnapshot, readableKeys } = await import('./drill.js');
+        const millis = chain ? lastMillis(chain) : Date.parse(manifest?.startedAt ?? '');
         // The drill disarms any alarms in the snapshot, and so passes in spite of them. A real
         // restore keeps the alarms, so warn about them here.
         const warnings = alarmWarnings(await storedAlarms(nodeFs, snapshot));
         if (warnings !== '') options.onNotice?.(warnings.trimEnd());
         if (chain === undefined || chain.end.revision === facts.revision) {
-          drilled = await drilledState(snapshot, facts.revision);
+          drilled = await drilledState(snapshot, {
+            revision: facts.revision,
+            keys: readableKeys(facts),
+            millis,
+          });
           return drillSnapshot(snapshot, facts, directory, startMember);
         }
         const path = join(temporary.path, 'rebuilt.db');
         const plan = planWith(chain, chain.end.revision);
         await rebuildDatabase({ ...plan, fs: nodeFs, store, keys, snapshot, path, signal });
         await nodeFs.remove(snapshot);
-        drilled = await drilledState(path, plan.revision);
-        return drillSnapshot(path, await snapshotFacts(nodeFs, path), directory, startMember);
+        const rebuilt = await snapshotFacts(nodeFs, path);
+        drilled = await drilledState(path, {
+          revision: plan.revision,
+          keys: readableKeys(rebuilt),
+          millis,
+        });
+        return drillSnapshot(path, rebuilt, directory, startMember);
       });
     const onWarning = (warning: string) => options.onNotice?.(`Warning: ${warning}`);
     const files = { fs: nodeFs, store, file, manifest, temporaryDirectory: temporary.path };

@@ -1,21 +1,29 @@
 import { isoText } from '../../../base/period.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { shownText } from '../../../base/shown-key.js';
 import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
-import { readArchive } from '../included/archive.js';
-import { nodeName, nodesOf } from '../included/archive-name.js';
 import {
   type AtRestConfig,
   type AtRestKeys,
+  isEncrypted,
+  type StoredValue,
   tryAtRestKeys,
   untriedKeyNotes,
-} from '../included/at-rest-keys.js';
-import { encryptedSamples, hasKubernetesData, type StoredValue } from '../kubernetes-data.js';
+} from '../../nodes/at-rest-keys.js';
+import { expiryText } from '../../nodes/certificate-dates.js';
+import { type Readiness, readinessOf, wouldStart } from '../../nodes/readiness.js';
+import { readArchive } from '../included/archive.js';
+import { nodeName, nodesOf } from '../included/archive-name.js';
+import { hasKubernetesData, objectSamples } from '../kubernetes-data.js';
 import type { BackupTarget } from '../stores/backup-location.js';
 import { asProblem, stateOf } from './check-problem.js';
 import { KnownMembers } from './known-members.js';
-import { archivesOf, type FilesOfNode, StoredFiles } from './stored-files.js';
+import { archivesOf, type FilesOfNode, StoredFiles, storageSettingsAmong } from './stored-files.js';
 
-/* The part of `backup verify` that concerns included files, and the at-rest keys in them. */
+/* The part of `backup verify` that concerns included files, and whether nodes would start with them. */
+
+const UNREAD_FILES = 'some could not be read for any backup';
 
 export interface FileCheckOptions {
   readonly keys?: DecryptionKeys | undefined;
@@ -28,29 +36,42 @@ export interface FileCheckOptions {
   readonly onLimitation?: ((note: string) => void) | undefined;
 }
 
+/** What a drill has found out about the start of a node. */
+interface NodeStart extends Readiness, Pick<DrilledState, 'keys' | 'millis'> {
+  readonly fileCount: number;
+  /** Says which encrypted values could not be tried. */
+  readonly untriedKeys: readonly string[];
+}
+
 export type FileCheck = { readonly name: string; readonly node?: string | undefined } & (
-  | {
-      readonly part: 'files';
-      readonly state: 'sound';
-      readonly count: number;
-      readonly time: string;
-    }
-  | { readonly part: 'at_rest'; readonly state: 'sound'; readonly keys: readonly string[] }
-  | ({ readonly part: 'files' | 'at_rest' } & ReturnType<typeof stateOf>)
+  | ({ readonly part: 'files'; readonly start?: NodeStart } & (
+      | { readonly state: 'sound'; readonly count: number; readonly time: string }
+      | ReturnType<typeof stateOf>
+    ))
+  | ({ readonly part: 'at_rest' } & (
+      | { readonly state: 'sound'; readonly keys: readonly string[] }
+      | ReturnType<typeof stateOf>
+    ))
 );
 
 /** What a drill has found in the state that it restored. */
 export interface DrilledState {
   readonly revision: number;
+  readonly keys: number;
+  /** When the cluster had that state. */
+  readonly millis: number;
   readonly isKubernetes: boolean;
   readonly samples: readonly StoredValue[];
   readonly members: readonly string[];
 }
 
-export async function drilledState(snapshot: string, revision: number): Promise<DrilledState> {
-  const samples = await encryptedSamples(nodeFs, snapshot);
-  const isKubernetes = samples.length > 0 || (await hasKubernetesData(nodeFs, snapshot));
-  return { revision, isKubernetes, samples, members: (await KnownMembers.of(snapshot)).names };
+export async function drilledState(
+  snapshot: string,
+  state: Pick<DrilledState, 'revision' | 'keys' | 'millis'>,
+): Promise<DrilledState> {
+  const samples = await objectSamples(nodeFs, snapshot);
+  const isKubernetes = samples.some(isEncrypted) || (await hasKubernetesData(nodeFs, snapshot));
+  return { ...state, isKubernetes, samples, members: (await KnownMembers.of(snapshot)).names };
 }
 
 /** Reads all archives of a backup. Yields each that fails, and the last one of each node. */
@@ -79,40 +100,81 @@ export async function* checkArchives(
   }
 }
 
-/** Decrypts values of a drilled state with the keys that a restore of each node would bring back. */
-export async function* checkAtRestKeys(
+/**
+ * Judges what a restore of a drilled state would bring back to each node: its files, its
+ * certificates and its at-rest keys.
+ * @param isLatest whether no later backup is checked. What an earlier one lacks cannot be added any
+ *   more, and its certificates expire in due course, so that is noted without failing the drill
+ */
+export async function* checkNodes(
   target: BackupTarget,
   drilled: DrilledState,
+  isLatest: boolean,
   options: FileCheckOptions,
 ): AsyncGenerator<FileCheck> {
-  if (!drilled.isKubernetes) return;
   const { name } = target;
-  const { samples } = drilled;
+  const { samples, isKubernetes } = drilled;
   const stored = storedFilesOf(target, drilled, options);
+  if (!isKubernetes && !stored?.own.some(({ isControlPlane }) => isControlPlane)) return;
   const nodes = stored === undefined ? [] : currentNodes(stored, drilled.members);
   const included: FilesOfNode[] = [];
   for (const node of nodes) {
     const files = await stored?.of(node, samples, 'drill').catch(asProblem);
     if (files instanceof Error) yield { name, node, part: 'files', ...stateOf(files) };
-    else if (files?.isComplete === false)
-      yield {
-        name,
-        node,
-        part: 'files',
-        state: 'damaged',
-        problem: 'some could not be read for any backup',
-      };
-    else if (files !== undefined) included.push(files);
+    if (files === undefined || files instanceof Error) continue;
+    if (files.isComplete) included.push(files);
+    const check = startOf(name, files, drilled);
+    if (isLatest || !files.isComplete) yield* check ? [check] : [];
+    else if (check?.state === 'damaged')
+      options.onLimitation?.(`${node} would not start from ${name}: ${check.problem}`);
   }
-  if (included.length < nodes.length) return;
-  for (const note of limitations(name, drilled, stored, included)) options.onLimitation?.(note);
+  if (!isKubernetes || included.length < nodes.length) return;
 
   const hasConfig = included.some(({ atRest }) => atRest.unconfigured.length === 0);
-  const needsFallback = !hasConfig && samples.length > 0;
+  const needsFallback = !hasConfig && samples.some(isEncrypted);
   const config =
     options.atRestConfig ?? (needsFallback ? await options.fallbackConfig?.() : undefined);
-  if (config !== undefined) yield* resultOf(tryAtRestKeys(samples, [config]), name);
+  const [{ prefix } = { prefix: undefined }] = included.flatMap(({ tree, node }) =>
+    storageSettingsAmong(tree, node),
+  );
+  const given = config && tryAtRestKeys(samples, [{ ...config, prefix }]);
+  const ofGiven = given ? untriedKeyNotes(given) : [];
+  for (const note of [...limitations(name, drilled, stored, included), ...ofGiven])
+    options.onLimitation?.(note);
+  if (given !== undefined) yield* resultOf(given, name);
   else for (const { atRest, archive } of included) yield* resultOf(atRest, name, archive.node);
+}
+
+/** Returns undefined for complete files that are not those of a control plane. */
+function startOf(
+  name: string,
+  files: FilesOfNode,
+  { keys, millis }: DrilledState,
+): FileCheck | undefined {
+  const { archive, tree, node, atRest, isComplete } = files;
+  const subject = { name, node: archive.node, part: 'files' } as const;
+  if (node === undefined)
+    return isComplete ? undefined : { ...subject, state: 'damaged', problem: UNREAD_FILES };
+  const readiness = readinessOf(tree, node, nodeClock.wallMillis());
+  const failures = [...readiness.failures, ...(isComplete ? [] : [UNREAD_FILES])];
+  const fileCount = tree.files.length;
+  const start = {
+    ...readiness,
+    failures,
+    keys,
+    millis,
+    fileCount,
+    untriedKeys: untriedKeyNotes(atRest),
+  };
+  if (wouldStart(start))
+    return { ...subject, start, state: 'sound', count: fileCount, time: isoText(archive.millis) };
+  const expired = start.expired.filter(({ isFatal }) => isFatal).map(expiryText);
+  return {
+    ...subject,
+    start,
+    state: 'damaged',
+    problem: shownText([...failures, ...expired].join('; ')),
+  };
 }
 
 /** Returns the nodes that a restore of the whole cluster needs. Retired ones may have stale keys. */

@@ -129,13 +129,17 @@ async function useMember({ endpoint }: DrillMember, facts: SnapshotFacts): Promi
   }
 }
 
+/** The row of a revision bump counts as a key in a snapshot, but no read returns it. */
+export function readableKeys({ keys, bumped_to }: SnapshotFacts): number {
+  return bumped_to === undefined ? keys : keys - 1;
+}
+
 /**
  * Compares the keys at the backup's revision, because expired leases may have deleted keys since.
  */
 async function compareKeys(client: Client, facts: SnapshotFacts): Promise<void> {
   const { revision, compactRevision, hashKv } = facts;
-  // The row of a revision bump counts as a key in a snapshot, but no read returns it.
-  const keys = facts.bumped_to === undefined ? facts.keys : facts.keys - 1;
+  const keys = readableKeys(facts);
   const answer = await client.maintenance.hashKv(revision);
   // The snapshot may have been taken during a compaction. Until the member has finished that
   // compaction, it hashes more rows, so the hashes cannot be compared.

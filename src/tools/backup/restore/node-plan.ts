@@ -1,26 +1,37 @@
 import { basename, dirname, resolve } from 'node:path';
+import type { FileTree } from '../../../base/platform/files/file-tree.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { TreeReader } from '../../../base/platform/files/read-tree.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { BackupKeyError, type DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { hasMember } from '../../files/snapshot-restore/restore-target.js';
-import { copiedNode, encryptionFilesIn } from '../../pods/copied-node.js';
-import { encryptionFileIn, KUBEADM_MANIFESTS, type NodeFiles } from '../../pods/node-layout.js';
+import type { AtRestKeys } from '../../nodes/at-rest-keys.js';
+import { addControlPlane } from '../../nodes/control-plane-files.js';
+import type { NodeNeeds } from '../../nodes/needs/node-needs.js';
+import { copiedNode } from '../../pods/copied-node.js';
+import {
+  KUBEADM_MANIFESTS,
+  manifestsIn,
+  type NodeFiles,
+  storageSettingsIn,
+} from '../../pods/node-layout.js';
+import { ARCHIVE_LIMITS } from '../included/archive.js';
 import { nodeName } from '../included/archive-name.js';
-import type { AtRestKeys } from '../included/at-rest-keys.js';
-import { encryptedSamples } from '../kubernetes-data.js';
+import { objectSamples } from '../kubernetes-data.js';
 import { KnownMembers, outdatedMembersText } from './known-members.js';
 import {
   type ExplicitSettings,
   type PodMember,
   podMemberIn,
+  serviceMemberIn,
   withPodSettings,
 } from './pod-member.js';
 import type { RecoveredSnapshot } from './recovered-snapshot.js';
 import type { OneMember, RestoreDestination } from './restore.js';
 import { chooseNode, requireRoomFor } from './restore-files.js';
-import { type FilesOfNode, StoredFiles, tryKeysOn } from './stored-files.js';
+import { type FilesOfNode, StoredFiles, storageSettingsAmong, tryKeysOn } from './stored-files.js';
 
 /*
  * Works out what a restore does for a node beyond its data: which member its static pod runs, which
@@ -84,13 +95,15 @@ export async function planNode(
   let pod: PodPlan | undefined;
   if (member !== undefined && request.destination?.kind === 'member') {
     const destination = await withPodSettings(request.destination, member, explicit, snapshot.path);
-    pod = { member, destination, isLocal: localMember !== undefined };
+    const hasService =
+      member.unit !== undefined &&
+      manifestsIn(request.thisNode, member.manifest).some(request.thisNode.isFile);
+    pod = { member, destination, isLocal: localMember !== undefined || hasService };
   } else if (staticPods !== undefined) {
     reportNoManifest(request, started);
   }
 
   if (started !== undefined) await requireDataOf(started, pod, request);
-  if (pod !== undefined && !request.keepsMember) await requireNoOldMember(pod.destination);
   if (pod !== undefined && snapshot.hasOtherMembers && explicit.initialCluster === undefined)
     onWarning(outdatedMembersText(snapshot));
   for (const warning of facts.files?.warnings ?? []) onWarning(warning);
@@ -104,7 +117,7 @@ async function examineNode(
   localMember: PodMember | undefined,
 ): Promise<NodeFacts & { readonly member: PodMember | undefined }> {
   const { staticPods, thisNode, explicit, filesRoot, decryptionKeys } = request;
-  const samples = await encryptedSamples(nodeFs, snapshot.path);
+  const samples = await objectSamples(nodeFs, snapshot.path);
   const stored = snapshot.stored && new StoredFiles(snapshot.stored, await decryptionKeys?.());
   const hasFiles = stored !== undefined && stored.nodes.length > 0;
   if (filesRoot !== undefined && !hasFiles) {
@@ -121,18 +134,47 @@ async function examineNode(
     const files = await stored
       .of(chooseNode(stored, wanted, members), samples, 'restore')
       .catch(namingFiles);
-    if (filesRoot !== undefined) await requireRoomFor(files.tree, filesRoot);
+    if (filesRoot !== undefined) await requireRoomFor(files, filesRoot);
     const included = staticPods && (await podMemberIn(copiedNode(files.tree), resolve(staticPods)));
-    const facts = { member: localMember ?? (included || undefined), files, storedNodes };
+    const member = localMember ?? (included || (await serviceMember(snapshot, request, files)));
+    const facts = { member, files, storedNodes };
     if (filesRoot !== undefined) return { ...facts, atRest: files.atRest };
     // The archive only says where the configuration is. The node will use the one that it has there,
     // and if it has none, the restore of its files checks the keys.
-    const paths = (await encryptionFilesIn(files.tree)).filter((path) => thisNode.isFile(path));
-    return { ...facts, atRest: await tryKeysOn(thisNode, paths, paths.length > 0 ? samples : []) };
+    const settings = storageSettingsAmong(files.tree, files.node).filter(({ config, source }) =>
+      thisNode.isFile(config ?? source),
+    );
+    return {
+      ...facts,
+      atRest: await tryKeysOn(thisNode, settings, settings.length > 0 ? samples : []),
+    };
   }
-  const path = staticPods && (await encryptionFileIn(thisNode, staticPods));
-  const atRest = await tryKeysOn(thisNode, path ? [path] : [], samples);
-  return { member: localMember, files: undefined, storedNodes, atRest };
+  const settings = staticPods && (await storageSettingsIn(thisNode, staticPods));
+  const atRest = await tryKeysOn(thisNode, settings ? [settings] : [], samples);
+  const member = localMember ?? (await serviceMember(snapshot, request, undefined));
+  return { member, files: undefined, storedNodes, atRest };
+}
+
+/** Returns the member of a service: that of the files which the node will have, or else of the others. */
+async function serviceMember(
+  snapshot: RecoveredSnapshot,
+  { staticPods, explicit, filesRoot }: NodeRequest,
+  files: FilesOfNode | undefined,
+): Promise<PodMember | undefined> {
+  const isChosen = explicit.name !== undefined && explicit.directory !== undefined;
+  if (staticPods === undefined || isChosen) return undefined;
+  const { names } = await KnownMembers.of(snapshot.path);
+  const local = filesRoot === undefined ? await controlPlaneHere(staticPods) : undefined;
+  return serviceMemberIn(local?.node, names) ?? serviceMemberIn(files?.node, names);
+}
+
+/** Reads the files of this machine as a backup would. */
+export async function controlPlaneHere(
+  staticPods: string,
+): Promise<{ tree: FileTree; node: NodeNeeds | undefined; problems: readonly string[] }> {
+  const reader = new TreeReader(ARCHIVE_LIMITS);
+  const { node } = await addControlPlane(reader, staticPods);
+  return { tree: reader.tree, node, problems: [...reader.problems] };
 }
 
 function namingFiles(cause: unknown): never {
@@ -168,14 +210,6 @@ async function requireDataOf(
   const message = `${started.manifest} would start etcd in ${started.directory}, without the restored member`;
   const hint = `${staticPodFlag(started)} --with-files, without another target, restores both; --files-to DIR writes the files elsewhere`;
   throw new ToolError('invalid-argument', shownText(message), { hint });
-}
-
-/** @throws ToolError with the steps for a static pod, which restarts if it is only killed */
-async function requireNoOldMember({ directory }: OneMember): Promise<void> {
-  if (!(await hasMember(nodeFs, directory))) return;
-  const hint =
-    'to replace it, move the manifests out of their directory, wait until etcd has stopped, and move the old data away\nif a restore was interrupted after the data, repeat it with --files-to / in place of --with-files';
-  throw new ToolError('failed', `${shellWord(directory)} already has a member`, { hint });
 }
 
 /** Returns the member that the kubelet starts once some files are back in their places. */

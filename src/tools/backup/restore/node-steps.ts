@@ -1,12 +1,13 @@
 import { resolve } from 'node:path';
 import { isoText } from '../../../base/period.js';
-import { TreeReader } from '../../../base/platform/files/read-tree.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
-import { addControlPlane } from '../../pods/control-plane-files.js';
+import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
+import { type ExpiredCertificate, renewalCommands } from '../../nodes/certificate-dates.js';
+import { OWN_UNITS } from '../../nodes/needs/services.js';
 import { locationIn } from '../../stores/locations.js';
-import { ARCHIVE_LIMITS } from '../included/archive.js';
 import { nodeName } from '../included/archive-name.js';
+import { isTellingBump, OVERRIDE_FLAG } from './living-cluster.js';
 import { type NodePlan, type PodPlan, staticPodFlag } from './node-plan.js';
 import type { RecoveredSnapshot } from './recovered-snapshot.js';
 
@@ -21,6 +22,7 @@ export interface StepOptions {
   readonly keyFlags: readonly string[];
   /** The unquoted flags that all members of the cluster must be restored with. */
   readonly sharedFlags: readonly string[];
+  readonly decryptionKeys?: (() => Promise<DecryptionKeys>) | undefined;
   readonly onWarning: (warning: string) => void;
 }
 
@@ -32,12 +34,17 @@ export interface FinishedRestore extends StepOptions, NodePlan {
   readonly bumpRevision: bigint;
 }
 
-/** Returns the steps that are left on a cluster of kubeadm, and warns of files that nodes lack. */
-export async function podSteps(pod: PodPlan, restore: FinishedRestore): Promise<string[]> {
+/**
+ * Returns the steps that are left on a cluster of kubeadm.
+ * @param lacksFiles whether this machine has the manifests, but not all that their pods need
+ */
+export function podSteps(
+  pod: PodPlan,
+  restore: FinishedRestore,
+  lacksFiles: boolean,
+  expired: readonly ExpiredCertificate[],
+): string[] {
   const { member, destination, isLocal } = pod;
-  const lack = isLocal ? await missingFileWarning(member.manifest) : undefined;
-  if (lack !== undefined) restore.onWarning(lack);
-
   const steps: string[] = [];
   if (resolve(destination.directory) !== resolve(member.directory)) {
     const wal = member.walDirectory && `, and its WAL to ${shellWord(member.walDirectory)}`;
@@ -52,16 +59,20 @@ export async function podSteps(pod: PodPlan, restore: FinishedRestore): Promise<
     steps.push(step(text, otherCommands));
   }
   const node = restore.files?.archive.node ?? nodeName(destination.name);
-  const mayLackFiles = !isLocal || (lack !== undefined && hasFilesOf(destination.name, restore));
+  const mayLackFiles =
+    !isLocal ||
+    (lacksFiles && (restore.files !== undefined || hasFilesOf(destination.name, restore)));
   if (mayLackFiles && !restore.rebuildsNodes) {
     const text = 'Move the manifests back or, if the node has lost its files, restore them:';
     steps.push(step(text, [filesCommand(restore, node, '/')]));
   }
+  steps.push(...renewalSteps(expired));
   if (isLocal)
     steps.push('Move any stopped static pods back, and restart those that kept running.');
   return [
     ...steps,
     step('On each control-plane node, restart the kubelet, and check the cluster:', [
+      ...serviceCommands(pod, restore),
       'systemctl restart kubelet',
       `etcdkit wait ${staticPodFlag(member)} --healthy --timeout 10m`,
       `etcdkit doctor ${staticPodFlag(member)}`,
@@ -70,16 +81,34 @@ export async function podSteps(pod: PodPlan, restore: FinishedRestore): Promise<
   ];
 }
 
-function step(text: string, commands: readonly string[]): string {
+export function step(text: string, commands: readonly string[]): string {
   return [text, ...commands].join('\n     ');
 }
 
-/** Returns a warning if this machine has the manifest of a member, but not all that its pods need. */
-async function missingFileWarning(manifest: string): Promise<string | undefined> {
-  const reader = new TreeReader(ARCHIVE_LIMITS);
-  await addControlPlane(reader, manifest);
-  const [problem] = reader.problems;
-  return problem && `the static pods may not start: ${shownText(problem)}`;
+export function renewalSteps(expired: readonly ExpiredCertificate[]): string[] {
+  const text = 'Renew the expired certificates, and restart any static pods that already run:';
+  return expired.length === 0 ? [] : [step(text, renewalCommands(expired))];
+}
+
+/** Returns the commands that make systemd use the restored units. None of them is enabled yet. */
+function serviceCommands({ member }: PodPlan, { files }: FinishedRestore): string[] {
+  const { unit, user, directory, walDirectory } = member;
+  const services = files?.node?.programs.filter((each) => each.unit && each.isEssential) ?? [];
+  const isOwn = (path: string): boolean => path.includes(`${OWN_UNITS}/`);
+  const hasOwnFiles = services.some(({ ownNeeds }) =>
+    ownNeeds.some(({ path, lack }) => lack === 'fatal' && isOwn(path)),
+  );
+  const own = services.flatMap((each) => (isOwn(each.source) ? (each.unit ?? []) : []));
+  const units = [...new Set([...(unit ? [unit] : []), ...own])];
+  const data = [directory, walDirectory].filter(Boolean).map(shellWord).join(' ');
+  return [
+    ...(user ? [`chown -R ${shellWord(`${user}:`)} ${data}`] : []),
+    ...(hasOwnFiles ? ['systemctl daemon-reload'] : []),
+    // A member reports that it has started only once it has a quorum.
+    ...(units.length > 0
+      ? [`systemctl enable --now --no-block ${units.map(shellWord).join(' ')}`]
+      : []),
+  ];
 }
 
 /** Returns a command for each other member, and warns of the nodes that cannot be rebuilt. */
@@ -87,14 +116,19 @@ function commandsForOthers({ member, destination }: PodPlan, restore: FinishedRe
   const { rebuildsNodes, sharedFlags, bumpRevision } = restore;
   const names = destination.initialCluster.split(',').map((each) => each.split('=')[0] ?? '');
   const others = [...new Set(names)].filter((name) => name !== destination.name);
-  const unstored = others.filter((name) => !hasFilesOf(name, restore));
+  // The files of a host service are stored under the name of its host, which is not known here.
+  const unstored = member.unit ? [] : others.filter((name) => !hasFilesOf(name, restore));
+  const needsOverride =
+    !isTellingBump(restore.backup, bumpRevision) &&
+    !sharedFlags.some((flag) => flag.startsWith(OVERRIDE_FLAG));
+  const shared = [...sharedFlags, ...(needsOverride ? [OVERRIDE_FLAG] : [])];
   if (rebuildsNodes && unstored.length > 0)
     restore.onWarning(
       `the backups have no files of ${shownText(unstored.join(', '))}. If those nodes are lost, leave them out of --initial-cluster, and let them join later`,
     );
   return others.sort().map((name) => {
-    const files = rebuildsNodes && hasFilesOf(name, restore) ? ['--with-files'] : [];
-    const flags = [staticPodFlag(member), ...files, ...sharedFlags.map(shellWord)].join(' ');
+    const files = rebuildsNodes && !unstored.includes(name) ? ['--with-files'] : [];
+    const flags = [staticPodFlag(member), ...files, ...shared.map(shellWord)].join(' ');
     return `${sameStateCommand(restore)} ${flags} --bump-revision=${bumpRevision} --mark-compacted --name=${shellWord(name)}`;
   });
 }

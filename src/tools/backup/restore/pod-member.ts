@@ -4,24 +4,33 @@ import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { storedMembers } from '../../files/snapshot-restore/stored-members.js';
+import type { NodeNeeds } from '../../nodes/needs/node-needs.js';
 import {
   distributionOf,
   manifestsIn,
   memberSettingsIn,
   type NodeFiles,
 } from '../../pods/node-layout.js';
+import type { ProgramSettings } from '../../pods/static-pod.js';
 import type { OneMember } from './restore.js';
 
-/* For `backup restore --kubeadm`: takes the member to restore from the manifest of its static pod. */
+/* For `backup restore --kubeadm`: takes the member to restore from its static pod or its service. */
 
 export interface PodMember {
+  /** The manifest of etcd or, if etcd is a service of the host, the directory of the others. */
   readonly manifest: string;
+  /** The name and the user of that service. */
+  readonly unit?: string | undefined;
+  readonly user?: string | undefined;
   readonly name: string;
   /** Paths on the machine, not in the container. The WAL's is empty if it is the default. */
   readonly directory: string;
   readonly walDirectory: string;
   readonly peerUrls: string;
+  readonly initialCluster: string;
   readonly token: string | undefined;
+  /** Its certificate and key for the peers. Both are empty if it has none. */
+  readonly peerFiles: readonly string[];
 }
 
 /** The settings that the user has chosen. They win over the manifest, which wins over defaults. */
@@ -46,20 +55,43 @@ export async function podMemberIn(
   for (const manifest of [first, join(dirname(first), 'etcd.yaml')]) {
     if (!node.isFile(manifest)) return undefined;
     const settings = await memberSettingsIn(node, manifest);
-    if (settings === undefined) continue;
-    const { values, file } = settings;
-    const member = {
-      manifest,
-      name: values.get('name') ?? 'default',
-      directory: file('data-dir'),
-      walDirectory: file('wal-dir'),
-      peerUrls: values.get('initial-advertise-peer-urls') ?? 'http://localhost:2380',
-      token: values.get('initial-cluster-token'),
-    };
-    const hasVariable = Object.values(member).some((value) => /\$[({\w]/.test(value ?? ''));
-    return hasVariable || !isAbsolute(member.directory) ? undefined : member;
+    if (settings !== undefined) return memberWith(manifest, settings);
   }
   return undefined;
+}
+
+/**
+ * Returns the member that a service of the node runs. A package may have left an unused one, so it
+ * must be among the members of the backup.
+ */
+export function serviceMemberIn(
+  node: NodeNeeds | undefined,
+  members: readonly string[],
+): PodMember | undefined {
+  if (node?.layout.kind !== 'pods') return undefined;
+  for (const program of node.programs) {
+    const { name, unit, user } = program;
+    const member = name === 'etcd' && unit && memberWith(node.layout.manifests, program);
+    if (member && members.includes(member.name)) return { ...member, unit, user };
+  }
+  return undefined;
+}
+
+function memberWith(manifest: string, { values, file }: ProgramSettings): PodMember | undefined {
+  const member = {
+    manifest,
+    name: values.get('name') ?? 'default',
+    directory: file('data-dir'),
+    walDirectory: file('wal-dir'),
+    peerUrls: values.get('initial-advertise-peer-urls') ?? 'http://localhost:2380',
+    token: values.get('initial-cluster-token'),
+  };
+  const hasVariable = Object.values(member).some((value) => /\$[({\w]/.test(value ?? ''));
+  if (hasVariable || !isAbsolute(member.directory)) return undefined;
+  const peerFiles = ['cert', 'key'].map(
+    (kind) => file(`peer-client-${kind}-file`) || file(`peer-${kind}-file`),
+  );
+  return { ...member, initialCluster: values.get('initial-cluster') ?? '', peerFiles };
 }
 
 /** @throws ToolError if the user names another member, which would get this one's URLs */

@@ -1,13 +1,26 @@
+import { resolve } from 'node:path';
 import { goErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { isPresent } from '../../../base/platform/files/path-kinds.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { hasMember } from '../../files/snapshot-restore/restore-target.js';
 import { safeRevisionBump } from '../../files/snapshot-restore/revision-bump.js';
-import { type AtRestKeys, untriedKeyNotes } from '../included/at-rest-keys.js';
-import { type NodeRequest, planNode } from './node-plan.js';
-import { type FinishedRestore, filesCommand, podSteps, type StepOptions } from './node-steps.js';
+import { type AtRestKeys, untriedKeyNotes } from '../../nodes/at-rest-keys.js';
+import { expiryText } from '../../nodes/certificate-dates.js';
+import { type Readiness, readinessOf } from '../../nodes/readiness.js';
+import { closingSteps } from './closing-steps.js';
+import { requireLostQuorum } from './living-cluster.js';
+import { controlPlaneHere, type NodeRequest, planNode } from './node-plan.js';
+import {
+  type FinishedRestore,
+  filesCommand,
+  podSteps,
+  renewalSteps,
+  type StepOptions,
+} from './node-steps.js';
 import { type PodMember, podMemberIn, requireSameName } from './pod-member.js';
 import type { RecoveredSnapshot } from './recovered-snapshot.js';
 import { keptPrefixFor, type RestoredData, type RestoreOptions, restore } from './restore.js';
@@ -19,6 +32,8 @@ const API_SERVER_FILE = /\/(pki\/sa\.key|kube-apiserver\.yaml)$/;
 export interface RestoreRequest extends NodeRequest, StepOptions {
   /** Whether the revision is bumped even if the options name no bump. */
   readonly isForKubernetes: boolean;
+  /** Whether a node is restored even if its peers have a quorum. */
+  readonly replacesCluster: boolean;
 }
 
 /**
@@ -47,6 +62,10 @@ export interface RestoredNode {
   readonly atRest: AtRestKeys;
   /** What is left to do, if the member was taken from a static pod. */
   readonly steps: readonly string[] | undefined;
+  /** What is left to do after those, or after the steps of any other restore. */
+  readonly lastSteps: readonly string[];
+  /** Undefined if the files that the node will have are not known. */
+  readonly readiness: Readiness | undefined;
   /** Set if the node is known to lack something. */
   readonly shortfall: Shortfall | undefined;
 }
@@ -77,6 +96,14 @@ export async function restoreBackup(
     // The directory may have become known only now, from a manifest in the backup.
     if (destination?.kind === 'member' && (await isKept(destination.directory)))
       return { kind: 'kept', directory: destination.directory };
+    if (plan?.pod !== undefined) {
+      // This comes first, because the advice for an old member is to stop it and move its data away.
+      const doubt = request.replacesCluster
+        ? undefined
+        : await requireLostQuorum(plan.pod, backup, plan.files?.tree, options.bumpRevision);
+      await requireNoOldMember(plan.pod.destination.directory);
+      if (doubt !== undefined) request.onWarning(doubt);
+    }
 
     const token = explicit.token ?? (plan?.pod?.member.token || options.token);
     const bumpRevision = options.bumpRevision || (request.isForKubernetes ? bumpFor(backup) : 0n);
@@ -88,6 +115,14 @@ export async function restoreBackup(
     const node = finished && (await restoreNode(finished, request.filesRoot));
     return { kind: 'restored', ...data, revision: backup.revision, bumpRevision, node };
   });
+}
+
+/** @throws ToolError with the steps for a static pod, which restarts if it is only killed */
+async function requireNoOldMember(directory: string): Promise<void> {
+  if (!(await hasMember(nodeFs, directory))) return;
+  const hint =
+    'to replace it, move the manifests out of their directory, wait until etcd has stopped, and move the old data away\nif a restore was interrupted after the data, repeat it with --files-to / in place of --with-files';
+  throw new ToolError('failed', `${shellWord(directory)} already has a member`, { hint });
 }
 
 /** Returns the data directory of a single member, unless only the backup can tell which it is. */
@@ -113,18 +148,48 @@ async function restoreNode(finished: FinishedRestore, root?: string): Promise<Re
   const { pod, atRest, onWarning } = finished;
   const files = finished.files && root !== undefined ? { ...finished.files, root } : undefined;
   if (files !== undefined) {
-    const warning = await restoreFiles(files.tree, files.root).catch((cause: unknown) => {
+    const warnings = await restoreFiles(files, files.root).catch((cause: unknown) => {
       const hint = `correct that, and restore the remaining files with:\n  ${filesCommand(finished, files.archive.node, files.root)}`;
       throw new ToolError('io', shownText(goErrorText(cause)), { cause, hint });
     });
-    if (warning !== undefined) onWarning(warning);
+    for (const warning of warnings) onWarning(warning);
   }
   for (const note of untriedKeyNotes(atRest)) onWarning(note);
-  const steps = pod && (await podSteps(pod, finished));
-  return { files, atRest, steps, shortfall: shortfallOf(files, atRest) };
+  const here = pod?.isLocal ? await controlPlaneHere(pod.member.manifest) : undefined;
+  const [lack] = here?.problems ?? [];
+  if (lack !== undefined) onWarning(`the static pods may not start: ${shownText(lack)}`);
+
+  const isInPlace = root !== undefined && resolve(root) === resolve('/');
+  const { tree, node } = files ?? here ?? finished.files ?? {};
+  const isOnMachine = (path: string): boolean => isInPlace && isPresent(path);
+  const readiness = tree && node && readinessOf(tree, node, nodeClock.wallMillis(), isOnMachine);
+  const { expired = [], unchecked = [] } = readiness ?? {};
+  if (expired.length > 0)
+    onWarning(shownText(`the certificate in ${expired.map(expiryText).join(', in ')}`));
+  for (const note of files ? unchecked : []) onWarning(shownText(note));
+
+  const steps = pod && podSteps(pod, finished, lack !== undefined, expired);
+  const lastSteps = [
+    ...(pod === undefined ? renewalSteps(expired) : []),
+    ...(pod !== undefined || isInPlace ? await closingSteps(finished) : []),
+  ];
+  const shortfall = shortfallOf(files, atRest, files && readiness);
+  return { files, atRest, steps, lastSteps, readiness, shortfall };
 }
 
-function shortfallOf(files: FilesOfNode | undefined, atRest: AtRestKeys): Shortfall | undefined {
+function shortfallOf(
+  files: FilesOfNode | undefined,
+  atRest: AtRestKeys,
+  readiness: Readiness | undefined,
+): Shortfall | undefined {
+  if (readiness !== undefined && readiness.failures.length > 0) {
+    const lacks = [...readiness.failures.map(shownText), ...atRest.failures];
+    const hint = 'the backup lacks that; copy it from another node, or write it again';
+    return {
+      message: `the node does not start with the restored files: ${lacks.join('; ')}`,
+      hint,
+    };
+  }
   if (atRest.failures.length > 0) {
     const hint =
       'the API server cannot read such values until its configuration has their key; --files-to DIR writes the files of the backup, if it includes any';

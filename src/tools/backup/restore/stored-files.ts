@@ -1,14 +1,20 @@
 import { isoText } from '../../../base/period.js';
 import type { FileTree } from '../../../base/platform/files/file-tree.js';
 import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
-import { copiedNode, encryptionFilesIn } from '../../pods/copied-node.js';
-import type { NodeFiles } from '../../pods/node-layout.js';
+import {
+  type AtRestKeys,
+  readAtRestConfig,
+  type StoredValue,
+  tryAtRestKeys,
+} from '../../nodes/at-rest-keys.js';
+import { layoutIn } from '../../nodes/needs/layout.js';
+import { type NodeNeeds, needsOf, programNamed } from '../../nodes/needs/node-needs.js';
+import { copiedNode, isEncryptionConfig, isInManifestDirectory } from '../../pods/copied-node.js';
+import { type NodeFiles, type StorageSettings, storageSettingsOf } from '../../pods/node-layout.js';
 import type { BackupStore } from '../../stores/store.js';
 import { readArchive } from '../included/archive.js';
 import { type Archive, archivesIn, nodesOf } from '../included/archive-name.js';
-import { type AtRestKeys, readAtRestConfig, tryAtRestKeys } from '../included/at-rest-keys.js';
 import type { Inventory } from '../inventory.js';
-import type { StoredValue } from '../kubernetes-data.js';
 import type { Manifest } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
 import { Ancestry } from '../timelines/ancestry.js';
@@ -33,6 +39,8 @@ export interface FilesOfNode {
   readonly tree: FileTree;
   /** False if some files are in no archive, because they could not be read. */
   readonly isComplete: boolean;
+  /** What they need. Undefined if they are not those of a control plane. */
+  readonly node: NodeNeeds | undefined;
   readonly atRest: AtRestKeys;
   readonly warnings: readonly string[];
 }
@@ -86,7 +94,7 @@ export class StoredFiles {
   /**
    * Returns the last files that a node has stored up to the state. They are read only at intervals,
    * so a new at-rest key may be in the next archive, which is then taken instead.
-   * @param samples encrypted values of the state
+   * @param samples objects of the state
    * @param purpose a restore also falls back to the previous archive, and to other backups. A drill
    *   does not, because that would hide a fault
    * @throws BackupDamage, BackupKeyError, StoreError
@@ -175,23 +183,46 @@ export class StoredFiles {
       if (older instanceof Error) {
         warnings.push(`${lack}, and the earlier ones cannot be read: ${older.message}`);
       } else {
-        for (const entry of older.entries) tree.add(entry);
+        // While all pods of the control plane were there, any other one was removed on purpose.
+        const hasAllPods = archive.pods > 0 && archive.pods >= base.pods;
+        for (const entry of older.entries)
+          if (!hasAllPods || !isInManifestDirectory(entry.path)) tree.add(entry);
         warnings.push(`${lack}; the rest is as of ${isoText(base.millis)}`);
       }
       isComplete = !(older instanceof Error);
     }
-    const atRest = await tryKeysOn(copiedNode(tree), await encryptionFilesIn(tree), samples);
-    return { archive, tree, isComplete, warnings, atRest };
+    const layout = layoutIn(tree);
+    const node = layout && (await needsOf(tree, layout, archive.node));
+    const atRest = await tryKeysOn(copiedNode(tree), storageSettingsAmong(tree, node), samples);
+    return { archive, tree, isComplete, warnings, node, atRest };
   }
 }
 
-/** Tries the at-rest keys in some configuration files of a node on encrypted values. */
+/**
+ * Returns the settings of the API server. If they or the configuration that they name are not among
+ * the files, as with k3s, returns settings for each EncryptionConfiguration that is.
+ */
+export function storageSettingsAmong(
+  tree: FileTree,
+  node: NodeNeeds | undefined,
+): StorageSettings[] {
+  const server = node && programNamed(node, 'kube-apiserver');
+  const own = server && storageSettingsOf(server.source, server);
+  const isKnown = server?.hasAllSettings && server.values.has('etcd-servers');
+  if (own !== undefined && (own.config === undefined ? isKnown : tree.has(own.config)))
+    return [own];
+  return tree.files
+    .filter(isEncryptionConfig)
+    .map(({ path }) => ({ source: path, config: path, prefix: own?.prefix }));
+}
+
+/** Reads objects as the API server of a node would, with any one of some settings. */
 export async function tryKeysOn(
   node: NodeFiles,
-  paths: readonly string[],
+  settings: readonly StorageSettings[],
   samples: readonly StoredValue[],
 ): Promise<AtRestKeys> {
-  const configs = await Promise.all(paths.map((path) => readAtRestConfig(node, path)));
+  const configs = await Promise.all(settings.map((each) => readAtRestConfig(node, each)));
   return tryAtRestKeys(samples, configs);
 }
 

@@ -4,6 +4,7 @@ import type { Manifest } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
 import {
   type HistoryChange,
+  hasNewBump,
   historyChanges,
   openComparisons,
   type StoreTimeline,
@@ -99,16 +100,23 @@ function isBehind(latest: Manifest, before: Manifest): boolean {
 /** Says what has happened, and names the file of the last backup before that. */
 export function changeText(store: BackupStore, change: HistoryChange): string {
   const { before, lastRevision, after, kind } = change;
+  const isRestore = hasNewBump(before, after);
   const what = {
-    'went-back': 'the cluster has lost its data or was restored',
+    'went-back': isRestore
+      ? 'the cluster was restored'
+      : 'the cluster has lost its data or was restored',
     emptied: 'all keys were deleted',
     'other-cluster': after.succeeds?.includes(before.clusterId)
       ? 'the cluster was restored, and has another id'
       : 'the cluster has another id',
   }[kind];
+  const isExpected = after.keys > 0 && what.startsWith('the cluster was restored');
+  const risk = isExpected
+    ? 'If you have restored it, nothing is at risk: the earlier backups still restore, with any writes that the restore has dropped'
+    : 'The earlier backups still restore, but later ones may lack their data';
   const state = ({ revision, keys }: Manifest): string =>
     `revision ${revision} and ${counted(keys, 'key')}`;
   const changes =
     lastRevision > before.revision ? ` (add --rev=${lastRevision} for the changes after it)` : '';
-  return `the history has changed: ${what}. The backup ${after.name} has ${state(after)}; the last one before that, with ${state(before)}, is ${store.locate(before.file.name)}${changes}`;
+  return `the history has changed: ${what}. ${risk}. The backup ${after.name} has ${state(after)}; the last one before that, with ${state(before)}, is ${store.locate(before.file.name)}${changes}`;
 }

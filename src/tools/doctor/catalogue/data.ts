@@ -52,6 +52,12 @@ export const DATA_VERDICTS = {
     summary: "A member has keys that differ from the other members' keys",
     remedy: "replaces that member's data",
   },
+  'at-rest-key-wrong': {
+    severity: 'critical',
+    summary:
+      'The EncryptionConfiguration of the API server of `--kubeadm` or `--static-pod` does not read a sample of the stored objects',
+    remedy: 'restores the earlier keys',
+  },
   repairing: {
     severity: 'critical',
     summary:

@@ -7,17 +7,20 @@
 
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { Client } from '../../../client/client.js';
+import { errorText } from '../../../client/errors.js';
 import { currentTls } from '../../../client/transport/current-tls.js';
 import { isUnanswered } from '../../../client/unanswered.js';
 import { RpcError } from '../../../protocol/proto/errors.js';
 import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import { parseCertificates } from '../../../protocol/tls/key-pair.js';
+import type { AtRestConfig } from '../../nodes/at-rest-keys.js';
 import { ClusterSource } from '../../sources/cluster-source.js';
 import type { DirectoryFacts, Facts, PortFacts, ServerFacts } from '../facts.js';
 import { isDown, nameOf } from '../member-state.js';
 import type { GuessedEndpoint } from '../own-connection.js';
 import { initialCluster, textOf, urlsOf } from '../settings.js';
 import { shareAddress } from '../urls.js';
+import { unreadableObjects } from './at-rest-keys.js';
 import { examineCluster } from './examine-cluster.js';
 import type { ExaminedLogs } from './examine-logs.js';
 import type { ClusterAccess } from './examined-server.js';
@@ -37,6 +40,8 @@ export interface ExamineOptions extends ExaminedLogs {
   readonly access: ClusterAccess;
   readonly settings?: Facts['settings'];
   readonly peerIdentity?: PeerIdentity | undefined;
+  /** How the API server of this node reads its objects. */
+  readonly atRest?: AtRestConfig | undefined;
   /** What could not be examined so far. */
   readonly omissions?: Omissions;
 }
@@ -65,7 +70,9 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
   // A standby that is still making its first copy does not have all keys yet.
   const hasKeys = client !== undefined && status?.follow?.phase !== 'copying';
   const terminating = hasKeys ? await readNamespaces(client, access, omissions) : undefined;
+  const unreadable = hasKeys ? await tryAtRestKeys(client, options, omissions) : undefined;
   const facts: Facts = {
+    ...(unreadable && { unreadableObjects: unreadable }),
     ...(terminating?.length && { terminating }),
     atMillis: nodeClock.wallMillis(),
     connectionFlags,
@@ -166,6 +173,21 @@ async function readNamespaces(
     // is not worth a line in the report.
     const isRefusal = error instanceof RpcError && !isUnanswered(error);
     if (!isRefusal) omissions.addError('Kubernetes namespaces', error);
+    return undefined;
+  }
+}
+
+async function tryAtRestKeys(
+  client: Client,
+  { atRest, access: { callOptions } }: ExamineOptions,
+  omissions: Omissions,
+): Promise<Facts['unreadableObjects']> {
+  if (atRest === undefined) return undefined;
+  try {
+    const source = new ClusterSource({ client, name: '', callOptions, serializable: true });
+    return await unreadableObjects(source, atRest);
+  } catch (error) {
+    omissions.add(`at-rest keys: ${errorText(error)}`, isUnanswered(error));
     return undefined;
   }
 }

@@ -7,6 +7,7 @@ import { counted } from '../../../base/counted.js';
 import { listText } from '../../../base/list-text.js';
 import { shellWord } from '../../../base/shell-word.js';
 import type { CertificateFacts } from '../../../protocol/tls/certificate-facts.js';
+import { signingCommand } from '../../nodes/certificate-dates.js';
 import { commandLine } from '../advice.js';
 import type { VerdictId } from '../catalogue/catalogue.js';
 import type { Facts, ServerFacts } from '../facts.js';
@@ -210,9 +211,8 @@ function renewal({ certificate, isForPeers, users }: UsedCertificate): readonly 
     command: `kubeadm certs renew ${isForPeers ? 'etcd-peer' : 'etcd-server'}`,
     optional: true,
   };
-  const [shown, shownKey] = [file ?? 'server.crt', key ?? 'server.key'].map(shellWord);
-  const request = `openssl x509 -x509toreq -copy_extensions copy -in ${shown} -signkey ${shownKey}`;
-  const sign = 'openssl x509 -req -copy_extensions copy -CA ca.crt -CAkey ca.key -days 365';
+  const old = { certificate: file ?? 'server.crt', key: key ?? 'server.key' };
+  const signing = signingCommand(old, { certificate: 'ca.crt', key: 'ca.key' });
   const names = file
     ? 'ca.crt and ca.key are'
     : `server.crt and server.key are the files of ${flags}cert-file and ${flags}key-file, and ca.crt and ca.key`;
@@ -221,7 +221,7 @@ function renewal({ certificate, isForPeers, users }: UsedCertificate): readonly 
     ...(issuer === KUBEADM_ISSUER && file === undefined ? [ifKubeadm] : []),
     {
       text: `Renew it, where ${names} those of the authority. The server needs no restart`,
-      command: `${request} | ${sign} -out renewed.crt && mv renewed.crt ${shown}`,
+      command: `${signing} -out renewed.crt && mv renewed.crt ${shellWord(old.certificate)}`,
       certificate: { file, key_file: key, issuer, hosts },
     },
   ];

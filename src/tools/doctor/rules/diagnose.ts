@@ -10,6 +10,7 @@ import { forEachSubject, isExplained, subjectsOf } from '../subjects.js';
 import type { DraftVerdict, Rule, SymptomRule, Verdict } from '../verdict.js';
 import { absentNewcomer } from './absent-newcomer.js';
 import { wrongClientAddress, wrongPeerAddress } from './addresses.js';
+import { wrongAtRestKeys } from './at-rest-keys.js';
 import { expiredCertificates, expiringCertificates } from './certificates.js';
 import { runawayWatcher } from './clients.js';
 import { clocks } from './clocks.js';
@@ -84,6 +85,7 @@ const OTHER_RULES: readonly SymptomRule[] = [
   emptiedCluster,
   mismatchedDatabases,
   differentKeys,
+  wrongAtRestKeys,
   lateWrites,
   fullDatabase,
   fullDirectories,

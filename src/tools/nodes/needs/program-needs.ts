@@ -1,0 +1,177 @@
+import { posix } from 'node:path';
+import { isPlainObject } from '../../../base/plain-value.js';
+import type { FileTree } from '../../../base/platform/files/file-tree.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { MAX_CONFIG_BYTES } from '../../pods/config-text.js';
+import { configIn } from '../../pods/copied-node.js';
+import { isWithin, pathOnMachine, volumeAt } from '../../pods/volumes.js';
+import { type Layout, pathOnNode } from './layout.js';
+import { isDataOrLog, isLeftOutFile, isOfSystem } from './left-out.js';
+import {
+  type NamedPath,
+  pathsIn,
+  settingsInConfig,
+  settingsInForce,
+  settingsInText,
+} from './named-files.js';
+import { lackFor, type Need, type Program, type Setting, type Volume } from './need.js';
+
+const YAML_NAME = /\.(ya?ml|json)$/;
+const UNEXPANDED = /\$[({\w]|%[a-zA-Z]/;
+/** k3s and RKE2 write these again at a start, from what etcd has. */
+const GENERATED = /\/server\/(tls|cred)\//;
+/** The kubelet starts no pod whose volume of such a type is missing. */
+const PLACEHOLDERS: Readonly<Record<string, Need['extent']>> = {
+  File: 'empty-file',
+  Directory: 'empty-directory',
+};
+const DEVICE_TYPES = ['Socket', 'CharDevice', 'BlockDevice'];
+
+/** What one program reads: the files that its settings name, those that these name, and its volumes. */
+export class ProgramNeeds {
+  readonly needs: Need[] = [];
+  /** What could not be followed, so that the program may need more. */
+  readonly gaps: string[] = [];
+  /** The sockets that it connects to. */
+  readonly sockets: string[] = [];
+  /** The directories whose static pods it runs. */
+  readonly podDirectories: string[] = [];
+  readonly #tree: FileTree;
+  readonly #layout: Layout;
+  readonly #program: Program;
+  readonly #volumes: Volume[];
+  readonly #outputs: string[];
+  readonly #followed = new Set<unknown>();
+
+  /** @param sockets those of other programs, whose directories have no configuration */
+  constructor(tree: FileTree, layout: Layout, program: Program, sockets: readonly string[]) {
+    this.#outputs = [...sockets];
+    this.#tree = tree;
+    this.#layout = layout;
+    this.#program = program;
+    this.#volumes = [...(program.volumes ?? [])];
+    for (const { path, lack, extent } of program.ownNeeds) {
+      if (UNEXPANDED.test(path)) this.#addGap(path);
+      else if (!isLeftOutFile(pathOnNode(layout, path))) this.#add(path, lack, extent);
+      if (/\.(yaml|json|yaml\.d)$/.test(path)) this.#follow(path, path);
+    }
+    this.#addSettings(this.#withoutUnusedKubeconfig(settingsInForce(program.settings)), true);
+    for (const volume of this.#volumes) this.#addVolume(volume);
+  }
+
+  /** A kubelet that can still bootstrap writes its kubeconfig itself. */
+  #withoutUnusedKubeconfig(settings: readonly Setting[]): readonly Setting[] {
+    const values = new Map(settings);
+    const has = (name: string): boolean => this.#tree.has(values.get(name) ?? '/');
+    const bootstraps = has('bootstrap-kubeconfig') && !has('kubeconfig');
+    if (bootstraps) this.#add(values.get('kubeconfig') ?? '/', 'harmless', 'file');
+    return settings.filter(([name]) => !bootstraps || name !== 'kubeconfig');
+  }
+
+  /** @param areArguments whether they are from the command line or the environment */
+  #addSettings(settings: readonly Setting[], areArguments: boolean): void {
+    // RKE2 runs the control plane in pods, to which such a setting adds a volume.
+    for (const [name, value] of settings) {
+      const [hostPath = '', mountPath = hostPath, mode] = value.split(':');
+      if (name.endsWith('-extra-mount') && hostPath.startsWith('/'))
+        this.#volumes.push({ hostPath, mountPath, isReadOnly: mode === 'ro' });
+    }
+    for (const named of pathsIn(settings.filter(([name]) => !name.endsWith('-extra-mount')))) {
+      // Any other text in a configuration may just begin with a slash, and may be a secret.
+      if (named.use !== 'other' || areArguments) this.#addNamed(named);
+    }
+  }
+
+  #addNamed({ path: written, use, setting }: NamedPath): void {
+    const { isEssential, workingDirectory, volumes } = this.#program;
+    const base = written.startsWith('/') ? '/' : workingDirectory;
+    if (base === undefined || UNEXPANDED.test(written)) {
+      if (use === 'input' && isEssential) this.#addGap(written);
+      return;
+    }
+    const seen = posix.resolve(base, written);
+    const isMounted = volumeAt(this.#volumes, seen) !== undefined;
+    const path = isMounted ? pathOnMachine(this.#volumes, seen) : seen;
+    if (path === undefined) return;
+    if (use === 'socket') this.sockets.push(path);
+    if (use === 'socket' || use === 'output') {
+      this.#outputs.push(path);
+      return;
+    }
+    const onNode = pathOnNode(this.#layout, path);
+    if (isLeftOutFile(onNode)) return;
+
+    // What no volume has may be in the image, but those of the control plane have only programs.
+    const mayBeInImage = volumes !== undefined && !isMounted;
+    if (use === 'input') {
+      const isCertain = (isEssential || !mayBeInImage) && !GENERATED.test(path);
+      this.#add(path, isCertain ? lackFor(this.#program) : 'harmless', isCertain ? 'all' : 'file');
+    } else if (use === 'optional-input') {
+      this.#add(path, 'harmless', 'file');
+    } else if (!mayBeInImage && !isOfSystem(onNode)) {
+      this.#add(path, 'harmless', use === 'directory' ? 'volume' : 'file');
+    }
+    if (/(manifest|static-pod)-path$/.test(setting)) this.podDirectories.push(path);
+    else if (use !== 'directory') this.#follow(path, seen);
+  }
+
+  /**
+   * Adds what a configuration names, or each one in a directory.
+   * @param seen where the program sees it
+   */
+  #follow(path: string, seen: string): void {
+    const entry = this.#tree.find(path);
+    if (entry === undefined || this.#followed.has(entry)) return;
+    this.#followed.add(entry);
+    if (entry.kind === 'directory') {
+      const names = path.endsWith('.d') ? this.#tree.namesIn(path) : [];
+      for (const name of names.filter((each) => /\.(ya?ml|conf)$/.test(each)))
+        this.#follow(posix.join(path, name), posix.join(seen, name));
+      return;
+    }
+    const { content } = entry;
+    if (content.includes('-----BEGIN ') && /\.(crt|key|pem|pub)$/.test(path)) return;
+    this.#addSettings(this.#settingsIn(path, seen, content), false);
+  }
+
+  #settingsIn(path: string, seen: string, content: Buffer): Setting[] {
+    try {
+      const config = configIn(this.#tree, path);
+      if (isPlainObject(config)) return settingsInConfig(config, seen);
+    } catch (error) {
+      if (!(error instanceof ToolError)) throw error;
+      if (YAML_NAME.test(path) && this.#program.isEssential) this.gaps.push(error.message);
+    }
+    return content.length > MAX_CONFIG_BYTES ? [] : settingsInText(content.toString());
+  }
+
+  #addVolume({ hostPath: path, hostPathType: type = '', isReadOnly }: Volume): void {
+    if (path === undefined || DEVICE_TYPES.includes(type)) return;
+    const onNode = pathOnNode(this.#layout, path);
+    const start = this.#layout.kind === 'pods' ? this.#layout.manifests : this.#layout.server;
+    if (isOfSystem(onNode) || isWithin(start, path)) return;
+    const hasOutput = this.#outputs.some((each) => isWithin(each, path) || isWithin(path, each));
+    const placeholder = PLACEHOLDERS[type];
+    if (hasOutput || isDataOrLog(onNode)) {
+      if (placeholder !== undefined) this.#add(path, 'harmless', placeholder);
+      return;
+    }
+    if (type === 'Directory') this.#add(path, 'harmless', 'empty-directory');
+    // A directory that the pod can write holds its data, unless it is among the configurations.
+    const holdsInput = this.needs.some(
+      (each) => each.lack === 'fatal' && isWithin(each.path, path),
+    );
+    const isConfiguration = isReadOnly || holdsInput || /\/etc\//.test(onNode);
+    if (type === 'File') this.#add(path, lackFor(this.#program), 'all');
+    else this.#add(path, 'notable', isConfiguration ? 'volume' : 'file');
+  }
+
+  #add(path: string, lack: Need['lack'], extent: Need['extent']): void {
+    const { name: neededBy, isEssential } = this.#program;
+    this.needs.push({ path, neededBy, isEssential, lack, extent });
+  }
+
+  #addGap(path: string): void {
+    this.gaps.push(`it is not known which file ${this.#program.name} reads as ${path}`);
+  }
+}

@@ -1,0 +1,52 @@
+import { mkdtempSync, realpathSync } from 'node:fs';
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { FileTree } from '../../../src/base/platform/files/file-tree.js';
+import { TreeReader } from '../../../src/base/platform/files/read-tree.js';
+import { IS_WINDOWS } from '../../../src/base/platform/system.js';
+import { ARCHIVE_LIMITS } from '../../../src/tools/backup/included/archive.js';
+import { addControlPlane } from '../../../src/tools/nodes/control-plane-files.js';
+import { layoutIn } from '../../../src/tools/nodes/needs/layout.js';
+import { needsOf } from '../../../src/tools/nodes/needs/node-needs.js';
+import { readinessOf } from '../../../src/tools/nodes/readiness.js';
+import { scaled } from '../../support/scale.js';
+import { tempDir } from '../../support/temp-dir.js';
+import { GeneratedNode, nodeShapes } from './generated-node.js';
+
+async function judged(files: FileTree, ...lost: string[]) {
+  const tree = new FileTree();
+  for (const entry of files.entries) if (!lost.includes(entry.path)) tree.add(entry);
+  const layout = layoutIn(tree);
+  if (layout === undefined) throw new Error('the files are of no control plane');
+  return readinessOf(tree, await needsOf(tree, layout, 'cp1'), Date.now());
+}
+
+it.skipIf(IS_WINDOWS)(
+  'a backup has what a generated node needs, and a drill names whichever file is missing',
+  async () => {
+    const parent = realpathSync(await tempDir());
+    const property = fc.asyncProperty(nodeShapes, fc.nat(), async (shape, choice) => {
+      const node = new GeneratedNode(mkdtempSync(`${parent}/`), shape);
+      const reader = new TreeReader(ARCHIVE_LIMITS);
+      const { warnings } = await addControlPlane(reader, node.staticPods);
+      const { tree } = reader;
+      const needed = [...node.needed.keys()];
+      expect([...reader.problems, ...warnings]).toEqual([]);
+      expect(needed.filter((path) => !tree.has(path))).toEqual([]);
+      expect(node.leftOut.filter((path) => tree.has(path))).toEqual([]);
+      expect(await judged(tree)).toMatchObject({ failures: [], unchecked: [], missing: [] });
+
+      const other = needed[choice % needed.length] as string;
+      for (const [path, need] of node.needed) {
+        const { failures, unchecked } = await judged(tree, path);
+        expect((need === 'essential' ? failures : unchecked).join(), path).toContain(path);
+        if (need === 'other') expect(failures).toEqual([]);
+        // The loss of a second file may hide the first, but does not make the node look whole.
+        // Only a pod that is gone with its own key leaves no trace.
+        if ([path, other].some((each) => each.includes('/manifests/'))) continue;
+        expect((await judged(tree, path, other)).missing, `${path} and ${other}`).not.toEqual([]);
+      }
+    });
+    await fc.assert(property, { numRuns: scaled(150, 15) });
+  },
+);
