@@ -8,7 +8,7 @@ import { run } from '../prerequisites.js';
 
 const AGENT = fileURLToPath(new URL('agent.sh', import.meta.url));
 const DISK_BYTES = 1 << 30;
-const STEP_TIMEOUT_MILLIS = 10 * 60_000;
+const STEP_TIMEOUT_MILLIS = 20 * 60_000;
 /** Units that the trials do not need. Each slows the boot. */
 const MASKED = `getty.target systemd-logind modprobe@.service dev-hugepages.mount dev-mqueue.mount
   sys-kernel-debug.mount sys-kernel-tracing.mount sys-kernel-config.mount systemd-binfmt
@@ -42,6 +42,11 @@ export class Machine {
     this.#base = base;
     this.directory = directory;
     run('cp', ['--sparse=always', '--reflink=auto', root, this.imageOf('root')]);
+  }
+
+  /** Copies a disk of the stopped machine over another. */
+  copyDisk(from, to) {
+    run('cp', ['--sparse=always', '--reflink=auto', this.imageOf(from), this.imageOf(to)]);
   }
 
   imageOf(disk) {
@@ -104,9 +109,9 @@ export class Machine {
   }
 
   /** Repeats a command until it succeeds. */
-  until(command) {
+  until(command, seconds = 300) {
     return this.run(`until { ${command}; } >/run/last 2>&1; do
-      [ $SECONDS -lt 300 ] || { cat /run/last; exit 1; }; sleep 3; done`);
+      [ $SECONDS -lt ${seconds} ] || { cat /run/last; exit 1; }; sleep 3; done`);
   }
 
   write(path, text) {

@@ -25,6 +25,7 @@ const TRIALS = {
   luks: () => import('./trials/luks.js'),
   crashes: () => import('./trials/crashes.js'),
   pod: () => import('./trials/pod.js'),
+  rebuild: () => import('./trials/rebuild.js'),
 };
 
 const pathOf = (name) => fileURLToPath(new URL(name, import.meta.url));

@@ -1,11 +1,10 @@
 /** The image under containerd and a kubelet: as the chart's pod, and as kubeadm's. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { fromConda, run } from '../../prerequisites.js';
+import { run } from '../../prerequisites.js';
 import { POD_HOST, staticPod } from '../static-pod.js';
-import { ETCDCTL, valueAt } from '../system.js';
+import { ETCDCTL, kubernetesDirectory, script, valueAt } from '../system.js';
 
 const MANIFEST = '/etc/kubernetes/manifests/etcd.yaml';
 const KUBELET = 'curl -sf 127.0.0.1:10255';
@@ -22,13 +21,12 @@ etcd: { local: { imageRepository: localhost/etcdkit, imageTag: 3.7.1 } }
 `;
 
 export async function trial(machine, { image = buildImage(machine.directory) }) {
-  const packages = ['kubernetes-server=1.34', 'kubernetes-client=1.34', 'kubernetes-helm'];
-  const bin =
-    process.env.ETCDKIT_KUBERNETES_BIN_DIR || join(fromConda('kubernetes-1.34', packages), 'bin');
+  const bin = kubernetesDirectory();
   const pod = staticPod(join(bin, 'helm'), '/etc/etcd-tls');
   await machine.bootWith([image, join(bin, 'kubelet'), join(bin, 'kubeadm')]);
-  const setUp = readFileSync(new URL('../kubelet.sh', import.meta.url));
-  await machine.run(`IMAGE='${basename(image)}'\n${setUp}`);
+  await machine.run(
+    `IMAGE='${basename(image)}'\n${script('containerd.sh')}${script('kubelet.sh')}`,
+  );
   await machine.show('containerd --version; ./kubelet --version');
   await runChart(machine, pod);
   await runKubeadm(machine, pod.spec.containers[0].image);
