@@ -15,6 +15,8 @@ const EMBEDDED = /\bclient-certificate-data"?: *["']?([A-Za-z0-9+/=]+)/g;
 /** What `kubeadm certs renew all` renews, relative to /etc/kubernetes. */
 const KUBEADM_FILE =
   /^(pki\/(apiserver(-etcd-client|-kubelet-client)?|front-proxy-client|etcd\/(server|peer|healthcheck-client))\.crt|(admin|super-admin|controller-manager|scheduler)\.conf)$/;
+/** Only the key of such a certificate is used, or only some logins need it. */
+const NOT_FOR_START = /^(service-account|oidc)-/;
 const KEY_END = 'PRIVATE KEY-----';
 const AUTHORITY_DAYS = 3650;
 
@@ -54,7 +56,10 @@ export function certificateDates(
       .map(({ path, certificate, millis }) => ({
         path,
         notAfter: isoText(millis),
-        isFatal: named.some((need) => need.path === path && need.lack === 'fatal'),
+        isFatal: named.some(
+          (need) =>
+            need.path === path && need.lack === 'fatal' && !NOT_FOR_START.test(need.setting ?? ''),
+        ),
         renewal: kubeadmRenewal(tree, node, path) ?? opensslRenewal(tree, path, certificate),
       })),
     validUntil: valid.length === 0 ? undefined : isoText(Math.min(...valid)),

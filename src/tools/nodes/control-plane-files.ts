@@ -7,6 +7,7 @@ import { contentOf, type TreeLimits, TreeReader } from '../../base/platform/file
 import { shellWord } from '../../base/shell-word.js';
 import { distributionOf, manifestsIn } from '../pods/node-layout.js';
 import { unitTreeOf } from '../pods/systemd/unit-search.js';
+import { emptiedFiles } from './emptied-files.js';
 import { type Layout, podLayout, rancherLayout } from './needs/layout.js';
 import { isLeftOutEntry } from './needs/left-out.js';
 import { CONTROL_PLANE, isPlaceholder, type Need } from './needs/need.js';
@@ -56,6 +57,11 @@ export async function addControlPlane(
   await addIncluded();
   const node = await search.addNeeds(() => true);
   for (const fault of node.faults) reader.problems.add(fault);
+  // Without these, a restore takes the last copies that had content.
+  for (const path of emptiedFiles(reader.tree, node)) {
+    reader.problems.add(`${path} is empty`);
+    reader.tree.deleteFile(path);
+  }
 
   const pods = CONTROL_PLANE.flatMap((name) => programNamed(node, name) ?? []).filter(
     ({ unit }) => unit === undefined,

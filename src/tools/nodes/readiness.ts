@@ -3,6 +3,7 @@ import { listText } from '../../base/list-text.js';
 import { groupedBy } from '../../base/maps.js';
 import type { FileTree } from '../../base/platform/files/file-tree.js';
 import { type CertificateDates, certificateDates } from './certificate-dates.js';
+import { emptiedFiles } from './emptied-files.js';
 import type { Need } from './needs/need.js';
 import { type NodeNeeds, programNamed } from './needs/node-needs.js';
 import { OWN_UNITS } from './needs/services.js';
@@ -49,7 +50,11 @@ export function readinessOf(
   const others = distinct(lacking.filter(({ path }) => !fatal.some((each) => each.path === path)));
   const volumes = others.filter(({ extent }) => extent === 'file');
   return {
-    failures: [...node.faults, ...sentences(fatal, 'needs', '')],
+    failures: [
+      ...node.faults,
+      ...sentences(fatal, 'needs', ''),
+      ...emptiedFiles(tree, node).map((path) => `${path} is empty`),
+    ],
     unchecked: [
       ...sentences(
         others.filter((need) => !volumes.includes(need)),

@@ -57,10 +57,14 @@ describeReleases('the restore of one of three nodes', ALL_RELEASES, (release) =>
     expect([forced.exitCode, forced.stdout.match(/--replace-cluster/g)?.length]).toEqual([0, 2]);
   });
 
-  it('warns if they cannot be asked, but not if they are stopped', async () => {
-    const { members, lost, restore } = await withLostNode(release);
+  it('warns if they cannot be asked or still run, but not if they are stopped', async () => {
+    const { root, members, lost, restore } = await withLostNode(release);
     await members[1].kill();
-    expect(await restore()).toMatchObject({ exitCode: 0, stderr: '' });
+    expect(await restore()).toMatchObject({
+      exitCode: 0,
+      stderr: expect.stringContaining('etcd still runs on m0, without a quorum'),
+    });
+    await succeed(`snapshot save ${root}/newer.db --endpoints=${members[0].endpoint}`);
     rmSync(lost.data, { recursive: true });
     const refusing = createServer((socket) => socket.destroy()).listen(
       members[1].ports.peer,
@@ -71,6 +75,9 @@ describeReleases('the restore of one of three nodes', ALL_RELEASES, (release) =>
       exitCode: 0,
       stderr: expect.stringContaining('could not be asked (m1: '),
     });
+    rmSync(lost.data, { recursive: true });
+    await members[0].kill();
+    expect(await restore()).toMatchObject({ exitCode: 0, stderr: '' });
   });
 
   it('goes on by the printed commands once the restored nodes have a quorum', async () => {

@@ -244,6 +244,16 @@ describe.skipIf(IS_WINDOWS || !hasOpenssl)('certificates', () => {
     expect(readFileSync(path, 'utf8')).toContain('PRIVATE KEY');
   });
 
+  it('that only carry the key of service accounts may have expired', async () => {
+    const { node, backUpNode, verify, secret } = await controlPlane();
+    const authority = new TestAuthority(node.path('srv'), 'own');
+    const { certFile } = authority.issue('accounts', { endsInMillis: -DAY_MILLIS });
+    node.addFlags(`--service-account-key-file=${certFile}`);
+    await secret('db', 'key1');
+    await backUpNode();
+    expect((await verify('--drill')).exitCode).toBe(0);
+  });
+
   it('that are valid for another hour, or unused, cause no warning', async () => {
     const { verify } = await withCertificate(3_600_000);
     expect(await verify('--drill -w=json')).toMatchObject({
@@ -252,6 +262,32 @@ describe.skipIf(IS_WINDOWS || !hasOpenssl)('certificates', () => {
       stdout: expect.stringContaining('"valid_until"'),
     });
   });
+});
+
+describe.skipIf(IS_WINDOWS)('a file that a full disk has emptied', () => {
+  it.each(['pki/ca.key', 'pki/sa.key', 'manifests/kube-apiserver.yaml'])(
+    'does not replace the good %s, while an empty list of tokens is no fault',
+    async (name) => {
+      const { root, node, key, backup, backUpNode, restore, secret } = await controlPlane();
+      node.addFlags(
+        `--service-account-signing-key-file=${put(node.path('etc/kubernetes/pki/sa.key'))}`,
+        `--token-auth-file=${put(node.path('srv/tokens.csv'), '')}`,
+      );
+      await backUpNode();
+      const path = node.path(`etc/kubernetes/${name}`);
+      const content = readFileSync(path, 'utf8');
+      truncateSync(path);
+      await secret('db', 'key1');
+      expect(
+        await run(`${backup} ${key.write} ${node.flag} --include-control-plane`),
+      ).toMatchObject({
+        exitCode: 6,
+        stderr: expect.stringContaining(`${path} is empty`),
+      });
+      expect((await restore(`--files-to=${root}/out`)).exitCode).toBe(0);
+      expect(readFileSync(`${root}/out${path}`, 'utf8')).toBe(content);
+    },
+  );
 });
 
 describe.skipIf(IS_WINDOWS)('the services of a node', () => {

@@ -7,6 +7,7 @@ import { IS_WINDOWS } from '../../../src/base/platform/system.js';
 import { ARCHIVE_LIMITS } from '../../../src/tools/backup/included/archive.js';
 import { addControlPlane } from '../../../src/tools/nodes/control-plane-files.js';
 import { layoutIn } from '../../../src/tools/nodes/needs/layout.js';
+import { pathsIn } from '../../../src/tools/nodes/needs/named-files.js';
 import { needsOf } from '../../../src/tools/nodes/needs/node-needs.js';
 import { readinessOf } from '../../../src/tools/nodes/readiness.js';
 import { scaled } from '../../support/scale.js';
@@ -50,3 +51,16 @@ it.skipIf(IS_WINDOWS)(
     await fc.assert(property, { numRuns: scaled(150, 15) });
   },
 );
+
+it.each([
+  ['etcd-s3-secret-key', 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY', false],
+  ['etcd-s3-secret-key', '/JalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY', false],
+  ['profile', 'cis-1.23', false],
+  ['topology-key', 'topology.kubernetes.io/zone', false],
+  ['client-key', 'LS0tLS1CRUdJTi/SU0EgUFJJVkFURSBLRVk', false],
+  ['client-key', 'pki/client.key', true],
+  ['etcd-keyfile', '/etc/etcd/key', true],
+  ['etcd-s3-endpoint-ca', '/etc/s3/ca.crt', true],
+])('whether %s: %s names a file that is needed', (name, value, isNeeded) => {
+  expect(pathsIn([[name, value]]).some(({ use }) => use === 'input')).toBe(isNeeded);
+});

@@ -53,6 +53,11 @@ export class FileTree {
     return true;
   }
 
+  /** Removes a file or a link. A directory stays, because it may have content. */
+  deleteFile(path: string): void {
+    if (this.#entries.get(path)?.kind !== 'directory') this.#entries.delete(path);
+  }
+
   /** Returns the entry with exactly this {@link treePath}. */
   get(path: string): TreeEntry | undefined {
     return this.#entries.get(path);

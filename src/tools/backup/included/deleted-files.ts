@@ -1,6 +1,7 @@
 import { posix } from 'node:path';
 import { MINUTE } from '../../../base/period.js';
 import { FileTree, type TreeEntry } from '../../../base/platform/files/file-tree.js';
+import { AUTHORITY_KEY } from '../../nodes/emptied-files.js';
 import { isInManifestDirectory } from '../../pods/copied-node.js';
 import { ARCHIVE_LIMITS } from './archive.js';
 
@@ -13,8 +14,6 @@ import { ARCHIVE_LIMITS } from './archive.js';
 
 /** A wipe may begin with files that nothing needs. So these are not forgotten at once. */
 const WIPE_MILLIS = 10 * MINUTE;
-/** No program may name the key of an authority, but nothing can replace it. */
-const IRREPLACEABLE = /ca(\.key|-key\.pem)$/;
 
 export interface FilesNow {
   readonly tree: FileTree;
@@ -67,7 +66,7 @@ async function stillNeeded(
 ): Promise<TreeEntry[]> {
   const whole = new FileTree();
   addAll(whole, [...tree.entries, ...lost.filter((entry) => !isReadByListing(entry))]);
-  const irreplaceable = lost.map(({ path }) => path).filter((path) => IRREPLACEABLE.test(path));
+  const irreplaceable = lost.map(({ path }) => path).filter((path) => AUTHORITY_KEY.test(path));
   const paths = [...(await neededIn(whole)), ...irreplaceable].filter((path) => !tree.has(path));
   const ends = [...paths, ...paths.flatMap((path) => whole.find(path)?.path ?? [])];
   const isAround = (outer: string, inner: string): boolean => `${inner}/`.startsWith(`${outer}/`);

@@ -31,7 +31,7 @@ export function isTellingBump({ manifest }: RecoveredSnapshot, bumpRevision: big
  * Asks the peers of a node, unless the data goes to a directory that no member starts on.
  * @param tree the node's included files, which have its certificate if the machine does not
  * @param givenBump the value of `--bump-revision`, as in the commands for the other nodes
- * @returns a warning if the peers may have a quorum
+ * @returns a warning if the peers may have a quorum, or newer data
  * @throws ToolError if they have one
  */
 export async function requireLostQuorum(
@@ -50,7 +50,10 @@ export async function requireLostQuorum(
     : undefined;
   const verdict = await askPeers(peers, cert && key ? { cert, key } : {}, bumpedTo);
   if (verdict.quorum === 'yes') throw refusal(pod, verdict);
-  if (verdict.quorum === 'no') return undefined;
+  if (verdict.quorum === 'no') {
+    if (verdict.running.length === 0) return undefined;
+    return `etcd still runs on ${shownText(listText(verdict.running.toSorted()))}, without a quorum, and may have newer data than the backup. Before you replace that, keep it with \`etcdkit snapshot save\` there`;
+  }
   return `the other members could not be asked (${shownText(verdict.reasons.join('; '))}). If they still run with their old data, they have a quorum, and may be ahead of the backup: then do not restore them, but stop this node's etcd, remove its member, and let the node join again`;
 }
 

@@ -28,8 +28,8 @@ export type PeerVerdict =
       readonly running: readonly string[];
       readonly members: readonly Member[];
     }
-  /** Also if they are the restored cluster itself. */
-  | { readonly quorum: 'no' }
+  /** Also if they are the restored cluster itself. `running` are those with their old data. */
+  | { readonly quorum: 'no'; readonly running: readonly string[] }
   /** Each reason begins with the name of a peer. */
   | { readonly quorum: 'unknown'; readonly reasons: readonly string[] };
 
@@ -74,7 +74,8 @@ export async function askPeers(
     each.state === 'unknown' ? `${each.name}: ${each.reason}` : [],
   );
   const couldBeMajority = reasons.length + old.length > (peers.length + 1) / 2;
-  return reasons.length > 0 && couldBeMajority ? { quorum: 'unknown', reasons } : { quorum: 'no' };
+  if (reasons.length > 0 && couldBeMajority) return { quorum: 'unknown', reasons };
+  return { quorum: 'no', running: old.map(({ name }) => name) };
 }
 
 async function ask({ name, urls }: Peer, identity: PeerIdentity): Promise<Answer> {

@@ -1,6 +1,7 @@
 import { basename, dirname, resolve } from 'node:path';
 import type { FileTree } from '../../../base/platform/files/file-tree.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { isPresent } from '../../../base/platform/files/path-kinds.js';
 import { TreeReader } from '../../../base/platform/files/read-tree.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
@@ -71,6 +72,8 @@ export interface PodPlan {
   readonly destination: OneMember;
   /** Whether the machine still had the manifest, so that its control plane may be running. */
   readonly isLocal: boolean;
+  /** The directories above the member's data and WAL that the restore has to create. */
+  readonly newParents: readonly string[];
 }
 
 export interface NodePlan extends NodeFacts {
@@ -98,7 +101,8 @@ export async function planNode(
     const hasService =
       member.unit !== undefined &&
       manifestsIn(request.thisNode, member.manifest).some(request.thisNode.isFile);
-    pod = { member, destination, isLocal: localMember !== undefined || hasService };
+    const newParents = [member.directory, member.walDirectory].flatMap(missingParents);
+    pod = { member, destination, newParents, isLocal: localMember !== undefined || hasService };
   } else if (staticPods !== undefined) {
     reportNoManifest(request, started);
   }
@@ -227,4 +231,9 @@ async function memberStartedBy({ tree }: FilesOfNode): Promise<PodMember | undef
 export function staticPodFlag({ manifest }: PodMember): string {
   const path = basename(manifest) === 'etcd.yaml' ? dirname(manifest) : manifest;
   return path === KUBEADM_MANIFESTS ? '--kubeadm' : `--static-pod=${shellWord(path)}`;
+}
+
+function missingParents(path: string): string[] {
+  const parent = dirname(path);
+  return isPresent(parent) ? [] : [...missingParents(parent), parent];
 }

@@ -91,7 +91,7 @@ export function renewalSteps(expired: readonly ExpiredCertificate[]): string[] {
 }
 
 /** Returns the commands that make systemd use the restored units. None of them is enabled yet. */
-function serviceCommands({ member }: PodPlan, { files }: FinishedRestore): string[] {
+function serviceCommands({ member, newParents }: PodPlan, { files }: FinishedRestore): string[] {
   const { unit, user, directory, walDirectory } = member;
   const services = files?.node?.programs.filter((each) => each.unit && each.isEssential) ?? [];
   const isOwn = (path: string): boolean => path.includes(`${OWN_UNITS}/`);
@@ -103,6 +103,10 @@ function serviceCommands({ member }: PodPlan, { files }: FinishedRestore): strin
   const data = [directory, walDirectory].filter(Boolean).map(shellWord).join(' ');
   return [
     ...(user ? [`chown -R ${shellWord(`${user}:`)} ${data}`] : []),
+    // Like the data directory, they are closed to all but their owner.
+    ...(user && newParents.length > 0
+      ? [`chmod a+x ${[...new Set(newParents)].map(shellWord).join(' ')}`]
+      : []),
     ...(hasOwnFiles ? ['systemctl daemon-reload'] : []),
     // A member reports that it has started only once it has a quorum.
     ...(units.length > 0

@@ -164,8 +164,7 @@ async function restoreNode(finished: FinishedRestore, root?: string): Promise<Re
   const isOnMachine = (path: string): boolean => isInPlace && isPresent(path);
   const readiness = tree && node && readinessOf(tree, node, nodeClock.wallMillis(), isOnMachine);
   const { expired = [], unchecked = [] } = readiness ?? {};
-  if (expired.length > 0)
-    onWarning(shownText(`the certificate in ${expired.map(expiryText).join(', in ')}`));
+  for (const each of expired) onWarning(shownText(`the certificate in ${expiryText(each)}`));
   for (const note of files ? unchecked : []) onWarning(shownText(note));
 
   const steps = pod && podSteps(pod, finished, lack !== undefined, expired);

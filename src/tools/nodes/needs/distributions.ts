@@ -25,6 +25,7 @@ const KUBEADM_PATHS = [
 const KUBELET_PATHS = ['config.yaml', 'instance-config.yaml', 'kubeadm-flags.env', 'pki'];
 /** Where kubespray and Red Hat's package keep the variables of etcd. */
 const ETCD_VARIABLES = ['etc/etcd.env', 'etc/etcd/etcd.conf'];
+const CONTAINERD_TEMPLATES = ['config.toml.tmpl', 'config-v3.toml.tmpl'];
 
 const ifPresent = (path: string) => ({ path, lack: 'harmless', extent: 'all' }) as const;
 
@@ -99,6 +100,8 @@ export function rancherServer(
     config,
     `${config}.d`,
     posix.join(directory, 'registries.yaml'),
+    posix.join(directory, 'audit-policy.yaml'),
+    ...CONTAINERD_TEMPLATES.map((name) => posix.join(server, '../agent/etc/containerd', name)),
     posix.join(root, 'etc/rancher/node/password'),
   ];
   return {

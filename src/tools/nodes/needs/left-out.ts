@@ -53,12 +53,22 @@ export function isOfSystem(path: string): boolean {
   );
 }
 
+/** Whether a file is gone after a reboot, so that something writes it anew before it is read. */
+export function isTemporary(path: string): boolean {
+  return TEMPORARY.some((directory) => isWithin(path, directory));
+}
+
 export function isDataOrLog(path: string): boolean {
   const isIn = (directory: string): boolean => isWithin(path, directory);
   return [LOGS, ...CONTAINER_DATA].some(isIn) || OUTPUT_NAME.test(path);
 }
 
-/** Whether something in a needed directory is left out for its name. `member` has etcd's data. */
+/**
+ * Whether something in a needed directory is left out for its name. `member` has etcd's data, and
+ * the links in systemd's `*.wants` would enable units.
+ */
 export function isLeftOutEntry(path: string): boolean {
-  return OUTPUT_NAME.test(path) || ['bin', 'sbin', 'member'].includes(posix.basename(path));
+  return (
+    OUTPUT_NAME.test(path) || /^(s?bin|member|.*\.(wants|requires))$/.test(posix.basename(path))
+  );
 }

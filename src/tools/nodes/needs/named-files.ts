@@ -8,7 +8,10 @@ import type { Setting } from './need.js';
 const OUTPUT =
   /(^|-)(log|output|socket|sock|pid|lock|touch|metrics|data|wal|root|state|cache|snapshot|storage|tsdb)s?(-(file|path|dir|directory))?$|^write-|uds-name$|^log-outputs$/;
 const INPUT =
-  /(file|config|-key|cert|certificate|authority|bundle|config-dir)$|^private-registry$|^plugins-path$/;
+  /((^|-|ca|cert|key|crl)file|config|(client|peer|server|tls|private|cert|ca)-key|cert|-ca|certificate|authority|bundle|config-dir)$|^private-registry$|^plugins-path$/;
+/** A name alone does not make a value a relative path: it may be a label, a version or a secret. */
+const RELATIVE_PATH =
+  /^\.\.?\/[^:]+$|^(?!-)[\w.$%(){}/-]+\.(crt|cer|key|pem|pub|ya?ml|json|conf|cfg|csv|ini|toml|txt|kubeconfig)$/;
 const DIRECTORY = /(cert|conf|config)s?-dir$|^(pod-manifest|static-pod)-path$/;
 /** The kubelet deletes this file once it has its own credentials. */
 const OPTIONAL_INPUT = 'bootstrap-kubeconfig';
@@ -36,7 +39,7 @@ export function pathsIn(settings: readonly Setting[]): NamedPath[] {
     const paths = setting === 'tls-sni-cert-key' ? value.replace(/:.*/, '').split(',') : [value];
     const isPath = (path: string): boolean =>
       !/[\n\0]/.test(path) &&
-      (path.startsWith('/') || (use === 'input' && /^(?!-)[\w.$%{}/-]*[./][^:]+$/.test(path)));
+      (path.startsWith('/') || (use === 'input' && RELATIVE_PATH.test(path)));
     return paths.filter(isPath).map((path) => ({ path, use, setting }));
   });
 }

@@ -27,6 +27,8 @@ export interface Need {
    * - `empty-file`, `empty-directory`: it must exist, but its content is data or logs
    */
   readonly extent: 'all' | 'volume' | 'file' | 'empty-file' | 'empty-directory';
+  /** The flag, variable or field that names it, if one does. */
+  readonly setting?: string | undefined;
 }
 
 export type Setting = readonly [name: string, value: string];

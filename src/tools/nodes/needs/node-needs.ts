@@ -56,13 +56,23 @@ export async function needsOf(tree: FileTree, layout: Layout, host: string): Pro
       { ...program, isEssential: sockets.some((socket) => mayServe(program, socket)) },
       sockets,
     );
+  const unserved = [...new Set(sockets)]
+    .filter((socket) => !containers.some((program) => mayServe(program, socket)))
+    .map(
+      (socket) =>
+        `no static pod serves the socket ${socket} of kube-apiserver; the files of its program need --include`,
+    );
 
   return {
     layout,
     programs: await Promise.all(found.map(({ program }) => configured(tree, program))),
     needs: [...conventionalNeeds(layout), ...found.flatMap(({ reads }) => reads.needs)],
     faults: pods.flatMap(({ faults }) => faults),
-    gaps: [...pods.flatMap(({ doubts }) => doubts), ...found.flatMap(({ reads }) => reads.gaps)],
+    gaps: [
+      ...pods.flatMap(({ doubts }) => doubts),
+      ...found.flatMap(({ reads }) => reads.gaps),
+      ...unserved,
+    ],
   };
 }
 

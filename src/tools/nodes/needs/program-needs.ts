@@ -6,7 +6,7 @@ import { MAX_CONFIG_BYTES } from '../../pods/config-text.js';
 import { configIn } from '../../pods/copied-node.js';
 import { isWithin, pathOnMachine, volumeAt } from '../../pods/volumes.js';
 import { type Layout, pathOnNode } from './layout.js';
-import { isDataOrLog, isLeftOutFile, isOfSystem } from './left-out.js';
+import { isDataOrLog, isLeftOutFile, isOfSystem, isTemporary } from './left-out.js';
 import {
   type NamedPath,
   pathsIn,
@@ -51,8 +51,9 @@ export class ProgramNeeds {
     this.#program = program;
     this.#volumes = [...(program.volumes ?? [])];
     for (const { path, lack, extent } of program.ownNeeds) {
+      const onNode = pathOnNode(layout, path);
       if (UNEXPANDED.test(path)) this.#addGap(path);
-      else if (!isLeftOutFile(pathOnNode(layout, path))) this.#add(path, lack, extent);
+      else if (!isLeftOutFile(onNode) && !isTemporary(onNode)) this.#add(path, lack, extent);
       if (/\.(yaml|json|yaml\.d)$/.test(path)) this.#follow(path, path);
     }
     this.#addSettings(this.#withoutUnusedKubeconfig(settingsInForce(program.settings)), true);
@@ -105,7 +106,8 @@ export class ProgramNeeds {
     const mayBeInImage = volumes !== undefined && !isMounted;
     if (use === 'input') {
       const isCertain = (isEssential || !mayBeInImage) && !GENERATED.test(path);
-      this.#add(path, isCertain ? lackFor(this.#program) : 'harmless', isCertain ? 'all' : 'file');
+      if (isCertain) this.#add(path, lackFor(this.#program), 'all', setting);
+      else this.#add(path, 'harmless', 'file');
     } else if (use === 'optional-input') {
       this.#add(path, 'harmless', 'file');
     } else if (!mayBeInImage && !isOfSystem(onNode)) {
@@ -166,9 +168,9 @@ export class ProgramNeeds {
     else this.#add(path, 'notable', isConfiguration ? 'volume' : 'file');
   }
 
-  #add(path: string, lack: Need['lack'], extent: Need['extent']): void {
+  #add(path: string, lack: Need['lack'], extent: Need['extent'], setting?: string): void {
     const { name: neededBy, isEssential } = this.#program;
-    this.needs.push({ path, neededBy, isEssential, lack, extent });
+    this.needs.push({ path, neededBy, isEssential, lack, extent, setting });
   }
 
   #addGap(path: string): void {

@@ -51,20 +51,20 @@ export async function candidateUnitFiles(tree: UnitTree, root: string): Promise<
 
 /** @param host the node's host name, which units can refer to */
 export async function servicesIn(tree: FileTree, root: string, host: string): Promise<Program[]> {
-  const services = new Map<unknown, Program>();
-  for (const name of await candidateUnits(tree, root)) {
+  const services: Program[] = [];
+  const names = await candidateUnits(tree, root);
+  for (const name of names) {
     const paths = await searchUnit(tree, name, unitDirectories(root));
     const files = paths.map((file) => ({ file, text: textOf(tree, file) }));
     const unit = new Unit({ name, files, isInstalled: false, host, gaps: [] });
     const program = programOf(unit, name);
     // An alias is a link to another unit.
     const [source = ''] = paths;
-    const entry = tree.find(source);
-    if (program === undefined || (services.has(entry) && !entry?.path.endsWith(`/${name}`)))
-      continue;
-    services.set(entry, serviceOf(tree, unit, { name: program, unit: name, source }, paths));
+    const target = posix.basename(tree.find(source)?.path ?? name);
+    if (program === undefined || (target !== name && names.includes(target))) continue;
+    services.push(serviceOf(tree, unit, { name: program, unit: name, source }, paths));
   }
-  return [...services.values()];
+  return services;
 }
 
 function programOf(unit: Unit, name: string): string | undefined {
