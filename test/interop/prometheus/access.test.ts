@@ -64,7 +64,7 @@ it('reaches a Prometheus with a path prefix, its own CA and a login', async () =
   );
   expect(await outcome([at(), ca], { ETCDKIT_PROMETHEUS_LOGIN: `ann:${password}` })).toBe('read');
   expect(await outcome([at(), file])).toContain('add --prometheus-cacert');
-  expect(await outcome([at(), ca])).toContain('401; add --prometheus-token-file');
+  expect(await outcome([at(), ca])).toContain('401 ("Unauthorized"); add --prometheus-token');
   expect(await outcome([at(`ann:${SECRET}@`), ca])).toContain('it refuses the credentials');
   expect(await outcome([at('', ''), ca, file])).toContain('path prefix');
   expect(await outcome([at(`ann:1/${SECRET}@`)])).toContain('percent-encoded');
@@ -77,6 +77,8 @@ it.each<[string, (response: ServerResponse) => unknown]>([
   ['who is ***', (to) => to.writeHead(400).end(JSON.stringify({ error: `who is ${SECRET}\x1b` }))],
   ['not from the Prometheus API', (to) => to.end('<html>')],
   ['not from the Prometheus API', (to) => to.end('{"data":{"result":[null]}}')],
+  ['401 ("no org id"): it needs a tenant', (to) => to.writeHead(401).end('no org id\n')],
+  ['403 ("*** is old")', (to) => to.writeHead(403).end(`${SECRET} is old`)],
   ['exceeds 16 MB', (to) => to.end(Buffer.alloc(17e6))],
 ])('a useless answer is an incomplete examination: %s', async (text, answer) => {
   const { url, seen } = await serve(answer);

@@ -10,7 +10,7 @@ import type { Scrape } from '../../../src/tools/doctor/series/series.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 
-const START = Date.parse('2025-01-01T00:00:00Z');
+export const START = Date.parse('2025-01-01T00:00:00Z');
 const MINUTES = 40;
 export const PERIOD = ['--since=2025-01-01T00:05:00Z', '--until=2025-01-01T00:40:00Z'];
 
@@ -21,6 +21,7 @@ export interface Target {
   readonly peers?: readonly string[];
   readonly isScraped?: (minute: number) => boolean;
   readonly restartMinute?: number;
+  /** The time of the first scrape, after {@link START}. */
   readonly offsetMillis?: number;
   /** Takes the place of a minute between the scrapes. */
   readonly intervalMillis?: number;
@@ -56,17 +57,22 @@ export function scrapesOf(target: Target): Scrape[] {
   });
 }
 
-/** Returns the directory of the blocks. */
-export function backfill(directory: string, targets: readonly Target[]): string {
-  const lines = targets.flatMap((target) =>
+/** Returns the samples in the text format. */
+export function linesOf(targets: readonly Target[], timeText: (millis: number) => number = Number) {
+  return targets.flatMap((target) =>
     scrapesOf(target).flatMap(({ time, samples }) =>
       Object.entries(samples).map(([key, value]) => {
         const head = key.endsWith('}') ? `${key.slice(0, -1)},` : `${key}{`;
-        // promtool cuts off what is less than a millisecond, including errors of rounding.
-        return `${head}${target.labels}} ${value} ${(time + 0.5) / 1000}\n`;
+        return `${head}${target.labels}} ${value} ${timeText(time)}\n`;
       }),
     ),
   );
+}
+
+/** Returns the directory of the blocks. */
+export function backfill(directory: string, targets: readonly Target[]): string {
+  // promtool cuts off what is less than a millisecond, including errors of rounding.
+  const lines = linesOf(targets, (millis) => (millis + 0.5) / 1000);
   const [file, blocks] = [join(directory, 'samples'), join(directory, 'blocks')];
   writeFileSync(file, `${lines.join('')}# EOF\n`);
   execFileSync('promtool', ['tsdb', 'create-blocks-from', 'openmetrics', file, blocks]);

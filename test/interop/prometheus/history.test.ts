@@ -1,4 +1,4 @@
-/** What `doctor --prometheus` makes of the series in a real Prometheus. */
+/** What `doctor --prometheus` makes of the series in a real Prometheus or VictoriaMetrics. */
 
 import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -13,7 +13,8 @@ import { startRealEtcd } from '../../support/real-etcd.js';
 import { makeTempDir } from '../../support/temp-dir.js';
 import { uiForTest } from '../../support/ui.js';
 import { until } from '../../support/until.js';
-import { backfill, doctor, PERIOD, scrapesOf, type Target } from './backfill.js';
+import { hasVictoriaMetrics, startVictoriaMetrics } from '../../support/victoria-metrics.js';
+import { backfill, doctor, linesOf, PERIOD, START, scrapesOf, type Target } from './backfill.js';
 
 /** Two members `a` and `b`. Each change after the first makes a target of `b`. */
 function pair(name: string, ofA: Partial<Target>, ...ofB: Partial<Target>[]): Target[] {
@@ -86,11 +87,17 @@ const TARGETS: Target[] = [
   { labels: 'case="many",job="store",instance="s.2"', id: 's2', ...LEADS },
 ];
 
-describe('with stored series', () => {
+const SERVERS = {
+  Prometheus: (directory: string) =>
+    startPrometheus({ storageDirectory: backfill(directory, TARGETS) }),
+  ...(hasVictoriaMetrics && { VictoriaMetrics: () => startVictoriaMetrics(linesOf(TARGETS)) }),
+};
+
+describe.each(Object.entries(SERVERS))('with stored series in %s', (_, start) => {
   let prometheus: Prometheus;
   beforeAll(async () => {
     const directory = await makeTempDir();
-    prometheus = await startPrometheus({ storageDirectory: backfill(directory.path, TARGETS) });
+    prometheus = await start(directory.path);
     return () => directory.remove();
   });
   afterAll(() => prometheus.stop());
@@ -200,6 +207,22 @@ describe('with stored series', () => {
     const ui = await uiForTest(...argvOf('gap'), ...PERIOD);
     expect(JSON.stringify(await ui.ask('health'))).toContain('no samples of b');
   });
+});
+
+it.skipIf(!hasVictoriaMetrics)('the values that VictoriaMetrics repeats are left out', async () => {
+  // The samples reach into the future, so that the latest one is always fresh.
+  const busy = {
+    offsetMillis: Date.now() - START - 200_000,
+    intervalMillis: 10_000,
+    more: (scrape: number) => ({ etcd_disk_wal_fsync_duration_seconds_count: 200 * scrape }),
+  };
+  const { url, stop } = await startVictoriaMetrics(linesOf(pair('busy', busy, busy)));
+  onTestFinished(stop);
+  const { history, exitCode, stdout } = await doctor([`--prometheus=${url}`, '--since=2m']);
+  const fsyncs = history?.members[0]?.readings.fsyncs ?? [];
+  expect(fsyncs.length).toBeGreaterThan(10);
+  expect(fsyncs).toEqual([...new Set(fsyncs)]);
+  expect(exitCode, stdout).toBe(0);
 });
 
 it('reads what Prometheus scrapes from etcd, and chooses the cluster of the endpoints', async () => {

@@ -97,13 +97,15 @@ export class PrometheusApi {
   async #ask(path: string, query: string, millis: Record<string, number>): Promise<Row[]> {
     const url = new URL(`${this.#access.url}/api/v1/${path}`);
     url.searchParams.set('query', query);
+    // For its cache, VictoriaMetrics would move the steps of a range, and so lose its end.
+    url.searchParams.set('nocache', '1');
     for (const [name, value] of Object.entries(millis))
       url.searchParams.set(name, String(value / 1000));
     const { response, text } = await this.#get(url);
     const reply: Reply = parseJson(text) ?? {};
     const rows = reply.data?.result;
     if (response.status !== 200 || reply.error || !Array.isArray(rows) || !rows.every(isRow))
-      throw new ToolError('failed', this.#refusal(response, reply));
+      throw new ToolError('failed', this.#refusal(response, reply, text));
     for (const warning of [reply.warnings ?? []].flat()) this.warnings.add(this.#quoted(warning));
     if (reply.isPartial === true) this.warnings.add('the reply is partial');
     return rows.map(({ metric, value, values = value ? [value] : [] }) => ({
@@ -134,11 +136,23 @@ export class PrometheusApi {
     }
   }
 
-  #refusal({ status, headers: { location } }: HttpResponse, { error }: Reply): string {
+  #refusal(
+    { status, headers: { location } }: HttpResponse,
+    { error }: Reply,
+    text: string,
+  ): string {
     if (status === 401 || status === 403) {
+      // Mimir gives its reason, a missing tenant, as plain text. A login page is not quoted.
+      const reason = this.#quoted(error ?? (/^\s*[<{]/.test(text) ? '' : text)).replace(
+        /\s+/g,
+        ' ',
+      );
+      const refusal = `HTTP status ${status}${reason === '' ? '' : ` ("${reason}")`}`;
+      if (/\b(org id|tenant)\b/i.test(reason))
+        return `${refusal}: it needs a tenant; use a URL at which a gateway adds X-Scope-OrgID`;
       return this.#access.credential
-        ? `HTTP status ${status}: it refuses the credentials`
-        : `HTTP status ${status}; add --prometheus-token-file or --prometheus-login-file`;
+        ? `${refusal}: it refuses the credentials`
+        : `${refusal}; add --prometheus-token-file or --prometheus-login-file`;
     }
     if (error) return this.#quoted(error);
     if (location !== undefined) {

@@ -34,8 +34,8 @@ const DISCOVERY_POINTS = 100;
 const INTERVAL_UNIT_MILLIS = 50;
 const MAX_LISTED_CLUSTERS = 20;
 const MAX_LISTED_WARNINGS = 3;
-/** For any period: five for discovery, three for the times of scrapes, and one for the peers. */
-export const MAX_QUERIES = READING_NAMES.length + 9;
+/** For any period: five for discovery, four for the times of samples, and one for the peers. */
+export const MAX_QUERIES = READING_NAMES.length + 10;
 
 export interface PrometheusSource {
   /** Has no credential. */
@@ -154,9 +154,11 @@ async function readCluster(
   const step = shortest * Math.ceil((end - from) / MAX_POINTS / shortest);
   // Those caches leave multiples of the step as they are.
   const rounded = (time: number) => step * Math.floor(time / step);
+  const grid = { start: rounded(from), end: rounded(Math.min(end + step, period.end)), step };
+  const measuredEnd = await endBeforeRepetition(api, grid);
   const members = await readMembers({
     api,
-    grid: { start: rounded(from), end: rounded(Math.min(end + step, period.end)), step },
+    grid: { ...grid, end: measuredEnd ?? grid.end },
     feeds,
     scope,
     intervals: { shortest, longest: Math.max(shortest, ...intervals) },
@@ -167,13 +169,26 @@ async function readCluster(
   // A member that seldom answers must not pass for one that is seldom scraped.
   const stepMillis = Math.max(step, Math.min(usual, LOOKBACK_MILLIS));
   // A shorter period might lie between two scrapes.
-  const start = Math.min(period.start, period.end - (GAP_STEPS + 1) * stepMillis);
-  const history = { start: Math.max(start, first), end: period.end, stepMillis, members };
+  const last = measuredEnd ?? period.end;
+  const start = Math.min(period.start, last - (GAP_STEPS + 1) * stepMillis);
+  const history = { start: Math.max(start, first), end: last, stepMillis, members };
   // Only a period that the user has chosen must be covered.
   if (first - period.start > briefMillis({ ...history, start: period.start }))
     omit(`its series begin only at ${timeText(first)}`, since !== undefined);
   omitUncovered(history, feeds, await readFinalPeers(api, history, feeds, scope), omit);
   return { ...history, members: members.filter(({ times }) => times.length > 0) };
+}
+
+/**
+ * VictoriaMetrics fills the last half minute of a range with an older value, so all counters seem to
+ * stand still. It does that to any result, so the time itself shows where the repetition begins.
+ * @returns undefined if nothing is repeated
+ */
+async function endBeforeRepetition(api: PrometheusApi, grid: Grid): Promise<number | undefined> {
+  const start = Math.max(grid.start, grid.end - grid.step * Math.ceil(LOOKBACK_MILLIS / grid.step));
+  const [{ times = [], values = [] } = {}] = await api.over({ ...grid, start }, 'vector(time())');
+  const repeatedAt = values.findIndex((value, at) => value === values[at - 1]);
+  return repeatedAt < 0 ? undefined : times[repeatedAt - 1];
 }
 
 function usualInterval(times: readonly number[]): number | undefined {
