@@ -92,6 +92,14 @@ describe('the output of `docker compose config` is asked for', () => {
   });
 });
 
+it('a line of an env_file that is not understood is named, and not quoted', async () => {
+  const { compose, run, write } = await container();
+  await write('etcd.env', '# names\r\nA="x\r\ny"\r\n\r\nETCD_NAME: hunter2\r\n');
+  const { stdout } = await run([await compose({ env_file: ['etcd.env'] })]);
+  expect(stdout).toMatch(/line 5 of \S*etcd.env/);
+  expect(stdout).not.toContain('hunter2');
+});
+
 it.each<[object, string]>([
   [{ ETCD_LOG_LEVEL: '$LEVEL', ETCD_HEARTBEAT_INTERVAL: '500' }, '5 times'],
   [{ ETCD_LOG_FORMAT: `\${FORMAT:-json}`, ETCD_LOG_LEVEL: 'loud' }, 'unrecognized level'],

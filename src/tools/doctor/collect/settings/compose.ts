@@ -4,6 +4,7 @@
  */
 
 import { basename, dirname, join, resolve } from 'node:path';
+import { nounFor } from '../../../../base/counted.js';
 import { isPlainList, type PlainValue } from '../../../../base/plain-value.js';
 import type { Fs } from '../../../../base/platform/files/fs.js';
 import { ToolError } from '../../../../base/tool-error.js';
@@ -14,8 +15,9 @@ import { interpolate } from './compose-interpolation.js';
 import { launchOfContainer, variableOf, volumeOf } from './container.js';
 import { commandsIn, type Launch, readText } from './launch.js';
 import { documentsIn, type Located, within } from './located-yaml.js';
-import { shellVariables } from './variable-files.js';
+import { shellVariables, skippedLines } from './variable-files.js';
 
+const MAX_NAMED_LINES = 10;
 /** Compose looks for an override file only beside a file with one of its default names. */
 const DEFAULT_NAME = /^(docker-)?compose\.ya?ml$/;
 const OVERRIDES = ['compose', 'docker-compose'].flatMap((name) => [
@@ -207,6 +209,14 @@ class Service {
       const text = await readText(fs, path);
       if (text === undefined) this.#gaps.add(`the variables in ${path}`);
       else fromFiles.push(shellVariables(path, text));
+      // The lines are not quoted, because they may have a secret.
+      const skipped = skippedLines(text ?? '');
+      const numbers = skipped.slice(0, MAX_NAMED_LINES).join(', ');
+      const more = skipped.length > MAX_NAMED_LINES ? ' and more' : '';
+      if (skipped.length > 0)
+        this.#gaps.add(
+          `${nounFor(skipped.length, 'line')} ${numbers}${more} of ${path}, not written as NAME=value`,
+        );
     }
     const assignments = this.#layers.flatMap((layer) => [
       ...this.#items('environment', [layer]),

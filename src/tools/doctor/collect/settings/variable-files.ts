@@ -18,6 +18,12 @@ export function shellVariables(file: string, text: string): Variable[] {
   return variables;
 }
 
+/** Returns the numbers of the lines that are no comment, and that {@link shellVariables} skips. */
+export function skippedLines(text: string): number[] {
+  const rest = text.replace(SHELL_ASSIGNMENT, (assignment) => assignment.replace(/[^\n]/g, ''));
+  return rest.split('\n').flatMap((line, at) => (/^\s*(#|$)/.test(line) ? [] : at + 1));
+}
+
 /** Reads the file of `docker run --env-file`, in which even quotes belong to the value. */
 export function dockerVariables(file: string, text: string): Variable[] {
   return assignmentsIn(file, text, /^[ \t]*(\w+)=(.*)/gm);
