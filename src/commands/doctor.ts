@@ -23,6 +23,7 @@ import { argumentsOf, COPY_NOTE, MEMBER_FLAGS } from '../cli/sources/member-flag
 import { endpointsOf } from '../tools/doctor/collect/choose-endpoints.js';
 import { type Examination, runExamination } from '../tools/doctor/examination/run-examination.js';
 import { bundleJson, reportJson, reportText } from '../tools/doctor/report.js';
+import { conclude } from '../tools/doctor/rules/conclude.js';
 import { diagnose } from '../tools/doctor/rules/diagnose.js';
 import { notesOf } from '../tools/doctor/rules/notes.js';
 import { summaryOf } from '../tools/doctor/slowness/summary.js';
@@ -30,6 +31,9 @@ import { summaryOf } from '../tools/doctor/slowness/summary.js';
 const FLAGS = {
   ...MEMBER_FLAGS,
   bundle: valueFlag('string', '', 'write everything that was examined to a file, without values'),
+  'compare-hashes': boolFlag(
+    'also hash a database of over 256 MiB, which blocks the writes of each member meanwhile',
+  ),
   'key-names': boolFlag('include key prefixes and terminating namespaces in the bundle'),
   'metrics-urls': valueFlag(
     'strings',
@@ -47,7 +51,7 @@ const FLAGS = {
 export default class Doctor extends ClientCommand<typeof FLAGS> {
   static override summary = 'Diagnoses why a cluster is slow, full or down, and suggests fixes';
   static override description =
-    'Examines the servers at some endpoints, with the other members of their cluster, and the data directories of stopped members. Prints the root causes, most important first, each with its evidence and the steps to fix it.\n\nFor a member that does not start, its server log is enough: --log works on any machine. On the machine of the member, add --kubeadm, --static-pod or --settings. It then checks what etcd checks at startup, and names the setting to change.\n\nFrom the server logs, and from the metrics in --prometheus, it also reports past incidents: when the cluster was slow, and why. Prometheus is asked about the last 24 hours, unless --since or --until is given.\n\nWithout arguments it examines the cluster of --endpoints. Changes nothing. The exit code is 0 if no problem was found, or only incidents that are over, and 1 for a problem or an incomplete examination.';
+    'Examines the servers at some endpoints, with the other members of their cluster, and the data directories of stopped members. Prints the root causes, most important first, each with its evidence and the steps to fix it, and five checks: quorum, data, latency, space and certificates.\n\nFor a member that does not start, its server log is enough: --log works on any machine. On the machine of the member, add --kubeadm, --static-pod or --settings. It then checks what etcd checks at startup, and names the setting to change.\n\nFrom the server logs, and from the metrics in --prometheus, it also reports past incidents: when the cluster was slow, and why. Prometheus is asked about the last 24 hours, unless --since or --until is given.\n\nWithout arguments it examines the cluster of --endpoints. Changes nothing. The exit code is 0 if no problem was found, or only incidents that are over, and 1 for a problem or an incomplete examination.';
   static override knownAs = [
     'diagnose|debug|troubleshoot|why|repair|fix|checkup',
     'cluster-info dump => --bundle bundle.tar.gz',
@@ -98,14 +102,16 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
         const directories = await readDirectories(start, endpoints.length > 0, terminal, format);
         const subjects = { ...start, endpoints, directories, past: { prometheus }, period };
         const atRest = await atRestConfigOf({ ...flags, ...session.flags }, start.omissions);
-        await this.#report(await runExamination({ ...subjects, ...options, atRest }), flags);
+        const access = { ...options.access, hashesAnySize: flags['compare-hashes'] };
+        const examination = await runExamination({ ...subjects, ...options, access, atRest });
+        await this.#report(examination, flags);
       },
     );
   }
 
   /**
-   * Writes the file of `--bundle`, if one is wanted, and prints the verdicts. Each verdict is a
-   * cause of trouble, so the command fails if there is any.
+   * Writes the file of `--bundle`, if one is wanted, and prints the conclusion. The command
+   * fails if there is a verdict or a failed check.
    */
   async #report(
     { facts, backupNotes }: Examination,
@@ -114,7 +120,8 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     if (flags.bundle !== '') {
       await writeTextFile(flags.bundle, bundleJson(facts, flags['key-names'], diagnose));
     }
-    const verdicts = diagnose(facts);
+    const conclusion = conclude(facts);
+    const { verdicts, checks, isHealthy } = conclusion;
     const notes = [...notesOf(facts), ...backupNotes];
     const colours = coloursFor(this.terminal.outIsTerminal, this.terminal.environment);
     const width = this.terminal.columns ?? Number.POSITIVE_INFINITY;
@@ -123,10 +130,10 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
       fillLines(text.split(' '), width - indentation);
     await this.write(
       this.requireFormat() === 'json'
-        ? reportJson(facts, verdicts, notes, incidents)
-        : reportText(facts, verdicts, colours, { notes, incidents, breakLines }),
+        ? reportJson(facts, conclusion, notes, incidents)
+        : reportText(facts, verdicts, colours, { checks, notes, incidents, breakLines }),
     );
-    if (verdicts.length > 0 && this.readsCopies) this.terminal.error(COPY_NOTE);
-    if (verdicts.length > 0) throw new CommandFailure(ExitCode.Error);
+    if (!isHealthy && this.readsCopies) this.terminal.error(COPY_NOTE);
+    if (!isHealthy) throw new CommandFailure(ExitCode.Error);
   }
 }

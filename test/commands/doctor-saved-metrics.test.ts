@@ -131,3 +131,23 @@ it("reads a server's whole page, but not the number in which it is cut off", asy
   const cut = await doctor(['-'], text.replace(/(\netcd_server_quota_backend_bytes \d).*/s, '$1'));
   expect(cut.savedMetrics?.[0]?.readings).not.toHaveProperty('quotaBytes');
 });
+
+const STATUS = (errors: string) => `[{"Endpoint":"a:2379","Status":{"errors":[${errors}]}}]`;
+
+it.each<[string, string, string | undefined]>([
+  ['alarm_list.json', '{"header":{},"alarms":[{"memberID":1,"alarm":1}]}', 'quota-full'],
+  ['alarmlist', 'memberID:123 alarm:CORRUPT\n', 'keys-differ'],
+  ['endpoint_status.json', STATUS('"memberID:123  alarm:NOSPACE"'), 'quota-full'],
+  ['endpointstatus', '| a:2379 |  memberID:123 |\n|        | alarm:NOSPACE |\n', 'quota-full'],
+  ['endpointhealth', 'a:2379 is unhealthy: Active Alarm(s): NOSPACE \n', 'quota-full'],
+  ['metrics', `${page()}etcd_debugging_server_alarms{alarm_type="NOSPACE"} 1\n`, 'quota-full'],
+  ['metrics', `${page()}etcd_debugging_server_alarms{alarm_type="NOSPACE"} 0\n`, undefined],
+  ['alarm_list.json', '{"header":{}}', undefined],
+  ['endpoint_status.json', STATUS(''), undefined],
+  ['operator.log', 'last year: memberID:123 alarm:NOSPACE\n', undefined],
+])('beside a healthy log, %s with %j gives %s', async (name, text, id) => {
+  const bundle = await directoryWith({ 'etcd.log': servingRun().join('\n'), [name]: text });
+  const { stdout, exitCode } = await doctor([bundle, '-w=json']);
+  expect(JSON.parse(stdout).verdicts).toMatchObject(id ? [{ id }] : []);
+  expect(exitCode).toBe(id ? 1 : 0);
+});

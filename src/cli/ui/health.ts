@@ -1,9 +1,9 @@
 import type { FileExamination } from '../../tools/doctor/examination/examine-source.js';
 import type { Examination } from '../../tools/doctor/examination/run-examination.js';
 import type { Facts, MemberFacts } from '../../tools/doctor/facts.js';
-import { isDown } from '../../tools/doctor/member-state.js';
+import { answering, isDown } from '../../tools/doctor/member-state.js';
 import { reportText } from '../../tools/doctor/report.js';
-import { diagnose } from '../../tools/doctor/rules/diagnose.js';
+import { conclude } from '../../tools/doctor/rules/conclude.js';
 import { summaryOf } from '../../tools/doctor/slowness/summary.js';
 import type { ExaminedDatabase } from '../../tools/replay/examination/examine-database.js';
 import { hexId } from '../output/go-text.js';
@@ -17,7 +17,7 @@ import type { Health, Member } from './page/api.js';
 
 /** Returns what `doctor` says about a cluster, a data directory or server logs. */
 export function healthOfFacts(facts: Facts): Health {
-  const findings = diagnose(facts);
+  const { verdicts: findings, checks, isHealthy } = conclude(facts);
   const notes = [
     ...facts.directories
       .flatMap((directory) => directory.notes ?? [])
@@ -27,7 +27,7 @@ export function healthOfFacts(facts: Facts): Health {
   const known = facts.members.length > 0 ? facts.members : (facts.directories[0]?.members ?? []);
   const incidents = incidentsForPage(facts, findings);
   const { remarks } = summaryOf(facts, findings, 0);
-  const isWell = findings.length + incidents.length === 0;
+  const isWell = isHealthy && incidents.length === 0;
   const areOver = findings.length === 0 && incidents.every(({ state }) => state === 'over');
   const pastOnly = areOver ? ['The incidents below are over.'] : [];
   return {
@@ -35,9 +35,13 @@ export function healthOfFacts(facts: Facts): Health {
     slowRequests: slowRequestsForPage(facts),
     members: known.map((member) => memberOf(facts, member)),
     findings,
+    ...(answering(facts).length > 0 && { checks }),
     notes: [
       ...(isWell
-        ? reportText(facts, []).trimEnd().split('\n').filter(Boolean)
+        ? reportText(facts, [], undefined, { checks, listsChecks: false })
+            .trimEnd()
+            .split('\n')
+            .filter(Boolean)
         : [...pastOnly, ...notes]),
       ...remarks,
     ],

@@ -28,6 +28,12 @@ export interface MemberFacts {
 
 export type AlarmKind = 'NOSPACE' | 'CORRUPT';
 
+export interface SavedAlarm {
+  readonly kind: AlarmKind;
+  /** The file that shows it. */
+  readonly source: string;
+}
+
 /** What a member says about itself. */
 export interface ServerStatus {
   readonly memberId: string;
@@ -133,6 +139,9 @@ export interface ServerFacts {
   /** Set in place of `status` if the server belongs to another cluster than the examined one. */
   readonly stranger?: Stranger | undefined;
   readonly metrics: MetricsWindow | undefined;
+  /** How long the slowest linearizable read took. Undefined unless the first one succeeded. */
+  readonly readMillis?: number | undefined;
+  readonly position?: LogPosition | undefined;
   /** Undefined unless some member seemed slow. */
   readonly probes?: LatencyProbes | undefined;
   readonly clock: ClockOffset | undefined;
@@ -148,6 +157,16 @@ export interface ServerFacts {
    */
   readonly refusingRules?: readonly { readonly name: string; readonly refused: number }[];
   readonly limits?: LimitsFacts | undefined;
+}
+
+/**
+ * Which revision a member had at some index of the Raft log. A status does not read both at one
+ * moment, so the index is known only to lie between two bounds. In a quiet cluster they are equal.
+ */
+export interface LogPosition {
+  readonly revision: number;
+  readonly minIndex: number;
+  readonly maxIndex: number;
 }
 
 /** A server that answers, but belongs to another cluster than the one that is examined. */
@@ -241,7 +260,10 @@ interface PeerFacts {
   readonly certificate: CertificateFacts;
 }
 
-/** The hash of a member's keys at the revision that all members were asked for. */
+/**
+ * The hash of a member's keys. All members are asked for the same revision, and one that has
+ * compacted it gives its newest.
+ */
 export interface HashFacts {
   readonly memberId: string;
   readonly hash: number;
@@ -427,6 +449,8 @@ export interface Facts {
   readonly history?: MetricsHistory | undefined;
   /** The pages of `/metrics` that were found in files, joined by member. */
   readonly savedMetrics?: readonly MemberSeries[] | undefined;
+  /** The alarms in saved output of etcdctl. */
+  readonly savedAlarms?: readonly SavedAlarm[] | undefined;
   /** The period in which incidents are sought. */
   readonly period?: TimeRange | undefined;
   /** Undefined if the hashes were not compared. */

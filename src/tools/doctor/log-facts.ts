@@ -89,6 +89,8 @@ export interface LogRun {
   /** Undefined if the process still runs, or was killed without a trace. */
   readonly end: 'signal' | 'error' | undefined;
   readonly hasServed: boolean;
+  /** Set if its first lines were cut off, so that `startTime` is only that of the first one left. */
+  readonly lacksStart?: boolean;
 }
 
 /** A member of the cluster, as the author of a log knows it. */

@@ -11,6 +11,8 @@ const REPEAT_MILLIS = 65_000;
 const LASTING_MILLIS = 4000;
 /** When a cluster is shut down, its last member is without a leader for a while. */
 const SHUTDOWN_MILLIS = 30_000;
+/** A member with a large database and a long WAL starts within this time. */
+const MAX_START_MILLIS = 10 * 60_000;
 /** A healthy member logs a few warnings too. Pasted lines, however, were chosen for a reason. */
 const MIN_WARNINGS = { excerpt: 2, run: 20 };
 /** A longer log that lacks the start was rotated, and not chosen by hand. */
@@ -27,7 +29,17 @@ export function isLasting({ firstTime = 0, lastTime = 0 }: LogEvent): boolean {
 
 /** Whether a log begins in the middle of a run, and does not show that the member has served. */
 export function isExcerpt({ run }: LogFacts): boolean {
-  return run.startTime === undefined && !run.hasServed;
+  return (run.startTime === undefined || run.lacksStart === true) && !run.hasServed;
+}
+
+/**
+ * Whether the last lines of a log are those of a start. A member that logs on for longer, and not
+ * of trouble, has become ready even if the line that says so is missing.
+ */
+export function endsInStart(log: LogFacts): boolean {
+  const { end, hasServed, startTime = 0, lastTime = 0 } = log.run;
+  const isStarting = end === undefined && !hasServed && !isExcerpt(log);
+  return isStarting && lastTime - startTime <= MAX_START_MILLIS;
 }
 
 /** Returns the warnings with which a log ends, if they are too many to call it healthy. */
@@ -82,9 +94,10 @@ export function outgoingErrors(log: LogFacts): readonly LogEvent[] {
   );
   if (lackOfLeader(log) !== undefined || failureOf(log)?.kind === 'no-cluster') return errors;
   if (log.run.end !== undefined) return [];
-  // A few pasted lines cannot show that an error lasts. It counts unless they show a connection too.
-  const isUnanswered = ({ peerId }: LogEvent): boolean =>
-    isExcerpt(log) && !log.members.some(({ id }) => id === peerId);
+  // A few pasted lines cannot show that an error lasts. It counts unless they show a connection too,
+  // or name no fault of the connection.
+  const isUnanswered = ({ peerId, kind }: LogEvent): boolean =>
+    kind !== 'peer-unhealthy' && isExcerpt(log) && !log.members.some(({ id }) => id === peerId);
   return errors.filter((event) => isLasting(event) || isUnanswered(event));
 }
 

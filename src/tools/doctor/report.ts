@@ -18,7 +18,7 @@ import { platformOf } from './platform.js';
 import { startStep } from './settings-advice.js';
 import { withoutPrefixes } from './slowness-facts.js';
 import { subjectsOf } from './subjects.js';
-import type { Step, Verdict } from './verdict.js';
+import type { Check, Conclusion, Step, Verdict } from './verdict.js';
 import { withoutNames } from './write-facts.js';
 
 /** A line of the report, with a colour if it should stand out. */
@@ -27,37 +27,58 @@ type Line =
   | { readonly text: string; readonly colour: 'red' | 'green' | 'yellow' | 'cyan' };
 
 interface ReportOptions {
+  readonly checks?: readonly Check[];
+  /** False if the caller shows the table of the checks itself. */
+  readonly listsChecks?: boolean;
   readonly incidents?: IncidentSummary;
   readonly notes?: readonly string[];
   /** Breaks a text into lines that leave room for an indentation. */
   readonly breakLines?: (text: string, indentation: number) => readonly string[];
 }
 
+const CHECK_STATES = {
+  ok: { label: 'ok' },
+  failed: { label: 'failed', colour: 'red' },
+  'not-checked': { label: 'not checked', colour: 'yellow' },
+  'not-applicable': { label: 'n/a' },
+} as const;
+/** The columns of a check's line before its detail, under which a long detail continues. */
+const CHECK_HEAD = /^ {2}(?=ok |failed |not checked |n\/a ).{27}/;
+
 /** Formats the result for a terminal. */
 export function reportText(
   facts: Facts,
   verdicts: readonly Verdict[],
   colours: Colours = NO_COLOURS,
-  { incidents, notes = directoryNotes(facts), breakLines = (text) => [text] }: ReportOptions = {},
+  options: ReportOptions = {},
 ): string {
+  const { checks = [], incidents, notes = directoryNotes(facts) } = options;
+  const { listsChecks = true, breakLines = (text) => [text] } = options;
   const isNoEvidence = (text: string): boolean =>
     !verdicts.some(({ evidence }) => evidence.includes(text));
   const skipped = facts.logIntake?.skippedFiles ?? 0;
-  const lines: Line[] = [
+  const table = listsChecks && answering(facts).length > 0 ? checks.map(checkLine) : [];
+  const isCalm = verdicts.length === 0 && !incidents?.headline;
+  const findings: Line[] = [
     ...verdicts.flatMap((verdict, at) => [
       ...verdictLines(verdict, at + 1, 'red', incidents?.tables.get(verdict)),
       '',
     ]),
     ...(incidents === undefined ? [] : incidentLines(incidents, verdicts.length)),
-    ...(verdicts.length === 0
-      ? [
-          ...(incidents?.headline
-            ? []
-            : [...healthyClusterLines(facts), ...healthyLogLines(facts)]),
-          ...facts.directories.flatMap((directory) => healthyDirectoryLines(facts, directory)),
-        ]
-      : []),
-    ...(incidents?.remarks ?? []),
+    ...(isCalm ? [...healthyClusterLines(facts), ...healthyLogLines(facts)] : []),
+    ...(isCalm || table.length === 0 ? [] : ['Checks:']),
+    ...table,
+  ];
+  const remarks = incidents?.remarks ?? [];
+  const ofDirectories = (verdicts.length > 0 ? [] : facts.directories).flatMap((directory) =>
+    healthyDirectoryLines(facts, directory),
+  );
+  const [first, ...rest] = [...findings, ...ofDirectories, ...remarks];
+  // A verdict claims no health, and neither does the advice for a stopped member.
+  const gap = verdicts.length > 0 || first === ofDirectories[0] ? '' : gapText(facts, checks);
+  const lines: Line[] = [
+    ...(first === undefined ? [] : [withSuffix(first, gap)]),
+    ...rest,
     ...notes
       .filter(isNoEvidence)
       .map((text): Line => ({ text: `Note: ${text}.`, colour: 'yellow' })),
@@ -67,7 +88,7 @@ export function reportText(
     ...(skipped > 0 ? [`Skipped ${counted(skipped, 'file')} without an etcd server log.`] : []),
   ];
   const fitted = (text: string): readonly string[] => {
-    const [head = ''] = /^(\d+\. | *- | *)/.exec(text) ?? [];
+    const [head = ''] = CHECK_HEAD.exec(text) ?? /^(\d+\. | *- | *)/.exec(text) ?? [];
     const parts = breakLines(printable(text.slice(head.length)), head.length);
     return parts.map((part, at) => (at === 0 ? head : ' '.repeat(head.length)) + part);
   };
@@ -78,6 +99,24 @@ export function reportText(
     return parts.map((part) => colours[line.colour](part));
   });
   return `${shown.join('\n').trimEnd()}\n`;
+}
+
+function checkLine({ name, state, detail }: Check): Line {
+  const style = CHECK_STATES[state];
+  const text = `  ${style.label.padEnd(13)}${name.padEnd(14)}${detail}`;
+  return 'colour' in style ? { text, colour: style.colour } : text;
+}
+
+/** Returns the sentence that keeps a first line without a problem from claiming too much. */
+function gapText(facts: Facts, checks: readonly Check[]): string {
+  const names = checks.flatMap(({ name, state }) => (state === 'not-checked' ? name : []));
+  if (names.length === 0) return '';
+  if (answering(facts).length === 0) return ' The running cluster was not checked.';
+  return ` Not checked: ${listText(names)}.`;
+}
+
+function withSuffix(line: Line, suffix: string): Line {
+  return typeof line === 'string' ? line + suffix : { ...line, text: line.text + suffix };
 }
 
 /** Returns the remarks about data directories that are no reason for a verdict. */
@@ -225,7 +264,7 @@ function withSeverity(verdict: Verdict): Verdict & { readonly severity: Severity
 /** Formats the result as a JSON object. */
 export function reportJson(
   facts: Facts,
-  verdicts: readonly Verdict[],
+  { verdicts, checks, isHealthy }: Conclusion,
   found: readonly string[] = directoryNotes(facts),
   summary?: IncidentSummary,
 ): string {
@@ -237,7 +276,8 @@ export function reportJson(
   );
   const keyCounts = graded.length === 0 ? undefined : graded;
   const report = {
-    healthy: verdicts.length === 0,
+    healthy: isHealthy,
+    checks,
     verdicts: verdicts.map(withSeverity),
     incidents,
     omissions,

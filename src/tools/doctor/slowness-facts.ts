@@ -167,6 +167,8 @@ export interface SlownessFacts {
   readonly readAt: number;
   readonly members: readonly LoggedMember[];
   readonly episodes: readonly Episode[];
+  /** The bursts that are too brief for an episode, taken together. Undefined if they are few. */
+  readonly spikes?: (Episode & { readonly count: number }) | undefined;
   /** The number of milder episodes that did not fit. */
   readonly omittedEpisodes: number;
   /** The latest events, for a chart. */
@@ -175,12 +177,13 @@ export interface SlownessFacts {
 
 /** Leaves out the names of keys, for `--bundle`. */
 export function withoutPrefixes(facts: SlownessFacts): SlownessFacts {
-  const episodes = facts.episodes.map((episode) => ({
+  const unnamed = <Each extends Episode>(episode: Each): Each => ({
     ...episode,
     tallies: episode.tallies.map((tally) => ({
       ...tally,
       shapes: tally.shapes.map((shape) => ({ ...shape, prefix: undefined })),
     })),
-  }));
-  return { ...facts, episodes };
+  });
+  const { episodes, spikes } = facts;
+  return { ...facts, episodes: episodes.map(unnamed), ...(spikes && { spikes: unnamed(spikes) }) };
 }

@@ -93,6 +93,22 @@ export interface Verdict {
   readonly members?: readonly string[];
 }
 
+/** One of the five questions whose answers make a cluster healthy. */
+export interface Check {
+  readonly name: 'quorum' | 'data' | 'latency' | 'space' | 'certificates';
+  readonly state: 'ok' | 'failed' | 'not-checked' | 'not-applicable';
+  /** The evidence, or the reason for which the check was not made. */
+  readonly detail: string;
+}
+
+/** All that the doctor concludes. The text, the JSON, the exit code and the web UI show this. */
+export interface Conclusion {
+  readonly verdicts: readonly Verdict[];
+  readonly checks: readonly Check[];
+  /** Whether nothing has failed. Checks that could not be made do not count. */
+  readonly isHealthy: boolean;
+}
+
 /** A verdict as a rule returns it, before `evidence-gate.ts` has decided on its procedures. */
 export interface DraftVerdict extends Omit<Verdict, 'next'> {
   readonly next: readonly Advice[];

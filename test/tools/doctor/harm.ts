@@ -11,7 +11,10 @@ const HARMFUL_COMMANDS: readonly (readonly [Harm, RegExp])[] = [
     'empty',
     /^mv |&& mv .*\/member'?( |$)|\brm -r|\bdelete (pvc|persistentvolumeclaim)|\bvolume rm\b|^talosctl .*\breset\b/,
   ],
-  ['restore', /\b(snapshot|backup) restore\b|\betcdkit salvage\b| --cluster-reset\b/],
+  [
+    'restore',
+    /\b(snapshot|backup) restore\b(?!.* --files-to files$)|\betcdkit salvage\b| --cluster-reset\b/,
+  ],
   ['kill', /(^|[;&|] )(kill|pkill|killall) /],
 ];
 

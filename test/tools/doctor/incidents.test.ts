@@ -426,3 +426,30 @@ describe('doctor --log', () => {
     expect(await readFile(bundle, 'utf8')).toContain('/private');
   });
 });
+
+describe('a week of hourly spikes', () => {
+  const week = (compactsMeanwhile: boolean) => {
+    const log = repeated(168, (hour) => {
+      const start = 3600 * hour;
+      const [begin, end] = [
+        line(start, 'compact tree index'),
+        line(start + 4.6, 'finished scheduled compaction', { took: '4.6s' }),
+      ].map((text) => (compactsMeanwhile ? text : ''));
+      return begin + repeated(5, (batch) => slowGet(start + 0.91 * (batch + 1), '900ms')) + end;
+    });
+    return incidentsOf(factsOfLogs({ 'a.log': log }, 0));
+  };
+
+  it('is one finding if they have one cause', () => {
+    expect(week(true)).toMatchObject([
+      {
+        causes: [{ id: 'slow-maintenance' }],
+        effects: { 0: expect.stringContaining('168 short') },
+      },
+    ]);
+  });
+
+  it('is none otherwise', () => {
+    expect(week(false)).toEqual([]);
+  });
+});

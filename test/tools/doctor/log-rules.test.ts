@@ -29,6 +29,42 @@ const REMOVED = zap('warn', 'server error', {
   error: 'the member has been permanently removed from the cluster',
 });
 
+const compaction = (at: number) => zap('info', 'finished scheduled compaction', {}, at);
+
+describe('a log without the line that says "ready"', () => {
+  it.each<[string, Lines]>([
+    ['lacks the start of its last run', [servingRun(), stop(5), compaction(900), compaction(905)]],
+    ['has other words', [startingRun(), zap('info', 'serving client traffic securely', {}, 1)]],
+    ['goes on for long', [startingRun(), compaction(300), compaction(900)]],
+  ])('is healthy if it %s', (_, lines) => {
+    expect(idsOf(...lines)).toEqual([]);
+  });
+
+  it('is incomplete if it ends within the start', () => {
+    expect(idsOf(servingRun(), stop(5), startingRun(900))).toEqual(['incomplete']);
+  });
+});
+
+it('refused writes at the end of a log are a full database, unlike a key that reads like one', () => {
+  const failed = (error: string, request: string) =>
+    repeated('failed to apply request', { error, request }).slice(0, 5);
+  const text = (rest: string) =>
+    `2026-01-01 00:00:09.000000 W | etcdserver: failed to apply request "put:<key:\\"${rest}`;
+  expect(idsOf(servingRun(), failed('etcdserver: no space', 'put'))).toEqual(['quota-full']);
+  expect(idsOf(servingRun(), failed('lease not found', 'etcdserver: no space'))).toEqual([]);
+  expect(
+    idsOf(servingRun(), text('a\\" >" took (1ms) to execute, err is etcdserver: no space')),
+  ).toEqual(['quota-full']);
+});
+
+it('times with more digits at the start of a run make no second member', () => {
+  const early = JSON.stringify({
+    ...JSON.parse(zap('info', 'recognized and used environment variable')),
+    ts: Date.parse('2026-01-01T00:00:00Z') / 1000 + 0.0004,
+  });
+  expect(factsOf(early, servingRun()).logs).toHaveLength(1);
+});
+
 describe('a healthy log', () => {
   it('is reported as such, with the time up to which it tells', () => {
     const facts = factsOf(servingRun());

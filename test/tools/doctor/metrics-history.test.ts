@@ -173,7 +173,9 @@ describe('metrics that are scraped once a minute', () => {
           .map((member) => ({ ...member, readings: { ...member.readings, ...missing } }));
         const facts = cluster([], { history: history && { ...history, members } });
         expect(
-          titlesOf(facts).filter((each) => !each.includes(title) && !each.includes('not show why')),
+          titlesOf(facts).filter(
+            (each) => !each.includes(title) && !each.startsWith('Requests were'),
+          ),
         ).toEqual([]);
         expect(reportOf(facts)).not.toMatch(/undefined|NaN|Infinity|∞/);
       },
@@ -191,19 +193,30 @@ describe('metrics that are scraped once a minute', () => {
     expect(report).toContain('mean WAL fsync (4 ms)');
   });
 
-  it.each<[string, Behaviour]>([
-    ['a load that has no rule', onFirst({ ...SLOW, leaseGrants: 900 })],
-    ['a backup', onFirst({ ...SLOW, sentBytes: 80e6, snapshotMessages: 2400 })],
+  it.each<[string, Behaviour, string]>([
+    [
+      'a load that has no rule',
+      onFirst({ ...SLOW, leaseGrants: 900 }),
+      "while cp1's leases granted/s rose from 0 to 900",
+    ],
+    [
+      'a backup',
+      onFirst({ ...SLOW, sentBytes: 80e6, snapshotMessages: 2400 }),
+      "while cp1's snapshot parts sent/s rose",
+    ],
     [
       'a distance that was always there',
       (minute) => ({ ...roundTrips(0.04), ...(atNight(minute) && SLOW) }),
+      'does not show why',
     ],
     [
       'watchers that were always there',
       (minute) => ({ ...WATCHERS, slowRequests: atNight(minute) ? 150 : 0 }),
+      'does not show why',
     ],
-  ])('blame nothing for slowness beside %s', (_, behave) => {
-    expect(titlesOf(factsOf(behave))).toEqual([expect.stringContaining('does not show why')]);
+  ])('blame nothing for slowness beside %s', (_, behave, headline) => {
+    expect(reportOf(factsOf(behave))).toContain('does not show why');
+    expect(titlesOf(factsOf(behave))).toEqual([expect.stringContaining(headline)]);
   });
 
   it.each([

@@ -384,6 +384,12 @@ export interface SlowRequests {
 }
 
 export interface Health {
+  /** Undefined unless a member answers. */
+  readonly checks?: readonly {
+    readonly name: string;
+    readonly state: 'ok' | 'failed' | 'not-checked' | 'not-applicable';
+    readonly detail: string;
+  }[];
   /** The recoverable period and the last drill, if the context names backups. */
   readonly backups?: readonly string[];
   /** The worst first. */

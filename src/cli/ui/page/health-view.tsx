@@ -31,6 +31,14 @@ export function HealthView({ overview, query }: ViewProps) {
               <Notes notes={health.notes} />
             </div>
           </section>
+          {health.checks && (
+            <section class="card" aria-labelledby="checks">
+              <div class="bar">
+                <h2 id="checks">Checks</h2>
+              </div>
+              <Checks checks={health.checks} />
+            </section>
+          )}
           {health.backups && (
             <section class="card" aria-labelledby="backups">
               <div class="bar">
@@ -51,6 +59,38 @@ export function HealthView({ overview, query }: ViewProps) {
         </>
       )}
     </Loaded>
+  );
+}
+
+const CHECK_BADGES = {
+  ok: { label: 'ok', class: 'badge created' },
+  failed: { label: 'failed', class: 'badge deleted' },
+  'not-checked': { label: 'not checked', class: 'badge changed' },
+  'not-applicable': { label: 'does not apply', class: 'badge' },
+};
+
+function Checks({ checks }: Required<Pick<Health, 'checks'>>) {
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th>Check</th>
+          <th>Result</th>
+          <th>Evidence</th>
+        </tr>
+      </thead>
+      <tbody>
+        {checks.map(({ name, state, detail }) => (
+          <tr key={name}>
+            <td>{name}</td>
+            <td>
+              <span class={CHECK_BADGES[state].class}>{CHECK_BADGES[state].label}</span>
+            </td>
+            <td>{printable(detail)}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
   );
 }
 

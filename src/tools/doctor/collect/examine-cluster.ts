@@ -4,11 +4,9 @@
  */
 
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
-import type { CallOptions } from '../../../client/caller.js';
 import { errorText } from '../../../client/errors.js';
 import { isUnanswered } from '../../../client/unanswered.js';
-import { isEtcdError } from '../../../protocol/proto/errors.js';
-import type { Facts, HashFacts, MemberFacts, ServerFacts } from '../facts.js';
+import type { Facts, MemberFacts, ServerFacts } from '../facts.js';
 import { isLeaderless } from '../member-state.js';
 import { hasTooManyWatches, mayReadMore } from '../rules/clients.js';
 import { total } from '../series/metrics.js';
@@ -19,17 +17,12 @@ import { formerlySlowSeconds } from '../slowness/evidence/symptoms.js';
 import { sampleOf } from '../slowness/evidence/tracks.js';
 import type { LatencyProbes } from '../slowness-facts.js';
 import { busiestClients, connectionsTo, localPort } from './client-traffic.js';
+import { compareKeys } from './compare-keys.js';
 import type { ClusterAccess, ExaminedServer } from './examined-server.js';
 import { type FoundCluster, findMembers } from './find-members.js';
 import { probeLatency } from './latency-probes.js';
 import type { Omissions } from './omissions.js';
 import type { PortSurvey } from './port-survey.js';
-
-/**
- * Larger databases are not hashed, because etcd blocks writes while it computes the hash: about a
- * second for each gigabyte.
- */
-const MAX_HASHED_BYTES = 256 * 1024 * 1024;
 
 /** Time between the two samples of the metrics. */
 const WINDOW_MILLIS = 1000;
@@ -66,16 +59,15 @@ export async function examineCluster(
   const window = sleep(WINDOW_MILLIS);
   const learners = members.filter(({ isLearner }) => isLearner).map(({ id }) => id);
   const voters = answering.filter(({ status }) => !learners.includes(status?.memberId ?? ''));
-  const [[hashes, ...readMillis]] = await Promise.all([
-    Promise.all([
-      compareHashes(voters, access, omissions),
-      ...voters.map((server) => tryReading(server, access, omissions)),
-    ]).finally(() => observeRefusals(answering)),
-    window,
-  ]);
+  // The reads come first, because they would wait for the hashing.
+  const readMillis = await Promise.all(
+    voters.map((server) => tryReading(server, access, omissions)),
+  );
+  const { positions, hashes } = await compareKeys(voters, access, omissions);
+  await Promise.all([observeRefusals(answering), window]);
   await Promise.all(answering.map((server) => server.sample()));
   const seemsSlow =
-    readMillis.some((millis) => millis >= SLOW_MILLIS) ||
+    readMillis.some((millis = 0) => millis >= SLOW_MILLIS) ||
     answering.map(factsSoFar).some(hasSignsOfSlowness);
   const probes = seemsSlow ? await probeAll(voters, access) : undefined;
   await sampleAgainIfUnclear(answering);
@@ -87,7 +79,14 @@ export async function examineCluster(
       const port = localPort(server.endpoint);
       const clients =
         port === undefined ? undefined : busiestClients(port, connections, connectionsNow);
-      return { ...server.facts(memberIdAt(server, members), clients), probes: probes?.get(server) };
+      const firstRead = readMillis[voters.indexOf(server)];
+      const laterReads = probes?.get(server)?.linearizableMillis ?? [];
+      return {
+        ...server.facts(memberIdAt(server, members), clients),
+        readMillis: firstRead === undefined ? undefined : Math.max(firstRead, ...laterReads),
+        position: positions.get(server),
+        probes: probes?.get(server),
+      };
     }),
     members,
     clusterId,
@@ -127,7 +126,10 @@ function factsWithoutAnswers({
 
 /** Records what could not be found out about a server that answers. */
 function addOmissionsOf(server: ExaminedServer, omissions: Omissions): void {
-  const { endpoint, metricsProblem, clientListError: error } = server;
+  const { endpoint, metricsProblem, certificateProblem, clientListError: error } = server;
+  if (certificateProblem !== undefined) {
+    omissions.add(`certificate of ${endpoint}: ${certificateProblem}`);
+  }
   if (metricsProblem !== undefined) {
     omissions.add(`metrics of ${endpoint}: ${metricsProblem}`, server.hasLostMetrics);
   }
@@ -207,22 +209,22 @@ async function sampleAgainIfUnclear(answering: readonly ExaminedServer[]): Promi
 /**
  * Tries a linearizable read, and records a failure if it gets no answer. A member can know a leader
  * and still serve nothing, for example when its disk or the leader's disk hangs.
- * @returns how many ms the answer took, or 0 if there was none
+ * @returns how many ms the answer took, if there was one
  */
 async function tryReading(
   { client, status, endpoint }: ExaminedServer,
   { callOptions }: ClusterAccess,
   omissions: Omissions,
-): Promise<number> {
-  if (!status?.leaderId || status.follow !== undefined) return 0;
+): Promise<number | undefined> {
+  if (client === undefined || !status?.leaderId || status.follow !== undefined) return undefined;
   const started = nodeClock.monotonicMillis();
   try {
-    await client?.kv.range({ key: 'health', countOnly: true }, callOptions());
+    await client.kv.range({ key: 'health', countOnly: true }, callOptions());
     return nodeClock.monotonicMillis() - started;
   } catch (error) {
-    // A refusal, such as a missing permission, still shows that the member answers.
+    // A refusal, such as a missing permission, is no sign of trouble, but measures nothing.
     if (isUnanswered(error)) omissions.addError(`a linearizable read at ${endpoint}`, error);
-    return 0;
+    return undefined;
   }
 }
 
@@ -235,67 +237,6 @@ function distinct(servers: readonly ExaminedServer[]): readonly ExaminedServer[]
   return [...new Map(servers.map((server) => [server.status?.memberId, server])).values()];
 }
 
-/**
- * Compares the keys of the members. A difference must be seen twice, because a running compaction
- * can make the hashes of healthy members differ for a moment.
- */
-async function compareHashes(
-  servers: readonly ExaminedServer[],
-  { callOptions }: ClusterAccess,
-  omissions: Omissions,
-): Promise<readonly HashFacts[] | undefined> {
-  if (servers.length < 2) return undefined;
-  if (servers.some(({ status }) => (status?.usedBytes ?? 0) > MAX_HASHED_BYTES)) {
-    omissions.add(
-      'hashes of the keys: the database is large; compare them with `etcdkit endpoint hashkv --cluster`',
-    );
-    return undefined;
-  }
-  try {
-    const hashes = await hashesOf(servers, callOptions);
-    if (hashes === undefined || !differ(hashes)) return hashes;
-    await sleep(WINDOW_MILLIS);
-    return await hashesOf(servers, callOptions);
-  } catch (error) {
-    omissions.addError('hashes of the keys', error);
-    return undefined;
-  }
-}
-
 function sleep(millis: number): Promise<void> {
   return new Promise((resolve) => nodeClock.setTimer(millis, resolve));
-}
-
-/**
- * Asks each member in turn for the hash of its keys, using the newest revision that all members
- * have reached. Returns undefined if that revision has been compacted in the meantime.
- */
-async function hashesOf(
-  servers: readonly ExaminedServer[],
-  callOptions: () => CallOptions,
-): Promise<readonly HashFacts[] | undefined> {
-  const revisions = servers.flatMap(({ status }) => (status === undefined ? [] : status.revision));
-  const revision = Math.min(...revisions);
-  const hashes: HashFacts[] = [];
-  for (const { client, status } of servers) {
-    if (client === undefined || status === undefined) continue;
-    try {
-      const answer = await client.maintenance.hashKv(revision, callOptions());
-      const { hash, compactRevision } = answer;
-      hashes.push({ memberId: status.memberId, hash, revision, compactRevision });
-    } catch (error) {
-      if (isEtcdError(error, 'Compacted')) return undefined;
-      throw error;
-    }
-  }
-  return hashes;
-}
-
-/** Whether members that were compacted to the same revision have different keys. */
-function differ(hashes: readonly HashFacts[]): boolean {
-  return hashes.some((one) =>
-    hashes.some(
-      (other) => one.compactRevision === other.compactRevision && one.hash !== other.hash,
-    ),
-  );
 }

@@ -31,7 +31,10 @@ export interface LogInputs extends ReadLogsOptions {
   readonly period?: TimeRange | undefined;
 }
 
-export type ExaminedLogs = Pick<Facts, 'logs' | 'logIntake' | 'slowness' | 'savedMetrics'>;
+export type ExaminedLogs = Pick<
+  Facts,
+  'logs' | 'logIntake' | 'slowness' | 'savedMetrics' | 'savedAlarms'
+>;
 
 /**
  * @param secrets the secret values among the members' settings
@@ -44,7 +47,7 @@ export async function examineLogs(
 ): Promise<ExaminedLogs> {
   const { paths, period, presumed = [], optional = [], areImplied = false } = inputs;
   const intake = await readServerLogs(paths, () => new Digest(period), inputs);
-  const { reader, account, pages } = intake;
+  const { reader, account, pages, alarms } = intake;
   const withoutEtcd = intake.withoutEtcd.filter((path) => !optional.includes(path));
   const wrong = presumed.find((path) => withoutEtcd.includes(path));
   if (wrong !== undefined) {
@@ -68,10 +71,11 @@ export async function examineLogs(
       true,
     );
   }
-  const hasOnlyPages = pages.length > 0 && reader.histories.size === 0;
+  const hasOnlyPages = pages.length + alarms.length > 0 && reader.histories.size === 0;
   const savedMetrics = savedMetricsOf(pages, hasOnlyPages && !inputs.hasOtherSources, omissions);
   return {
     ...(pages.length > 0 && { savedMetrics }),
+    ...(alarms.length > 0 && { savedAlarms: alarms }),
     logs: hasOnlyPages ? undefined : logs,
     logIntake: {
       hasUnread: account.unreadCount > 0,

@@ -90,6 +90,7 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     logIntake: options.logIntake,
     slowness,
     savedMetrics: options.savedMetrics,
+    savedAlarms: options.savedAlarms,
     omissions: omissions.all,
     failures: omissions.failures,
   };

@@ -57,6 +57,8 @@ export interface ClusterAccess {
   readonly environment: Environment;
   /** Further URLs at which members may serve their metrics, in any order. */
   readonly metricsUrls?: readonly string[] | undefined;
+  /** Whether the user accepts that the hash of a large database blocks writes. */
+  readonly hashesAnySize?: boolean | undefined;
 }
 
 /** Interval at which to check whether a connection attempt has failed. */
@@ -99,6 +101,8 @@ export class ExaminedServer {
   #failure: ServerFailure | undefined;
   #isRepairing = false;
   #certificate: ServerFacts['certificate'];
+  /** Why the certificate could not be read. */
+  certificateProblem: string | undefined;
   #clock: ClockOffset | undefined;
   readonly #samples: TimedSamples[] = [];
   /** Where the metrics are read; undefined until the endpoint or another URL has been chosen. */
@@ -230,12 +234,12 @@ export class ExaminedServer {
     const { tls, connectMillis } = this.#access;
     const speaksTls = tls !== undefined && !this.endpoint.startsWith('http://');
     if (!speaksTls && !this.endpoint.startsWith('https://')) return;
-    // Ignore a failure here. If the server does not answer, the client's connection reports why.
-    const found = await serverCertificates(this.endpoint, tls ?? {}, connectMillis).catch(
-      () => undefined,
-    );
-    const [own] = found?.chain ?? [];
-    if (own !== undefined) this.#certificate = certificateFacts(own, nodeClock.wallMillis());
+    try {
+      const [own] = (await serverCertificates(this.endpoint, tls ?? {}, connectMillis)).chain;
+      if (own !== undefined) this.#certificate = certificateFacts(own, nodeClock.wallMillis());
+    } catch (error) {
+      this.certificateProblem = errorMessage(error);
+    }
   }
 
   get newestSamples(): Samples {

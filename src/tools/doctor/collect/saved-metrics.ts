@@ -41,6 +41,6 @@ function joined(pages: readonly MemberSeries[]): MemberSeries {
   );
   const kept = [...new Map(ordered.map((page) => [timeOf(page), page])).values()];
   const readings = readingsOf(kept, (page, reading) => page.readings[reading]?.[0]);
-  const { name = '', memberId } = kept.at(-1) ?? {};
-  return { name, memberId, times: kept.map(timeOf), readings };
+  const { name = '', memberId, alarms } = kept.at(-1) ?? {};
+  return { name, memberId, times: kept.map(timeOf), readings, ...(alarms && { alarms }) };
 }

@@ -38,12 +38,12 @@ export function withPast({ logs, prometheus }: Past, present = noFacts()): Promi
  */
 export async function requirePast(past: Past): Promise<Facts> {
   const facts = await withPast(past);
-  if (facts.logs?.length || facts.history || facts.savedMetrics) return facts;
+  if (facts.logs?.length || facts.history || facts.savedMetrics || facts.savedAlarms) return facts;
   throw new ToolError('failed', facts.omissions.map(shownText).join('\n'));
 }
 
 export function withLogs(
-  { logs, logIntake, slowness, savedMetrics, omissions, failures }: ShownLogs,
+  { logs, logIntake, slowness, savedMetrics, savedAlarms, omissions, failures }: ShownLogs,
   facts: Facts = noFacts(),
 ): Facts {
   return {
@@ -51,6 +51,7 @@ export function withLogs(
     logs,
     logIntake,
     savedMetrics,
+    savedAlarms,
     // What was going on when the logs were read need not be going on when the page asks.
     slowness: slowness && { ...slowness, readAt: facts.atMillis },
     omissions: [...omissions, ...facts.omissions],

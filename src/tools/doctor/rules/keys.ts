@@ -1,43 +1,59 @@
 /**
- * The doctor's rule for members whose keys differ, judged by the hashes that the doctor has
- * compared, or else by etcd's own alarm CORRUPT.
+ * The doctor's rule for members whose keys differ, judged by the revisions and hashes that the
+ * doctor has compared, or else by etcd's own alarm CORRUPT.
  */
 
 import { listText } from '../../../base/list-text.js';
-import { groupedBy } from '../../../base/maps.js';
 import { clusterCommand } from '../advice.js';
-import type { Facts, HashFacts } from '../facts.js';
+import type { Facts } from '../facts.js';
+import { areAllEqual, areComparable, hashesDiffer, positionsConflict } from '../key-comparison.js';
 import { answering, nameOf } from '../member-state.js';
 import { allOrNothing } from '../procedure.js';
 import { rejoinProcedure } from '../rejoin-steps.js';
 import { OBSERVED, type Premise, type Procedure, type Rule } from '../verdict.js';
 import { mismatchedServers } from './mismatched-database.js';
 
+/** The members that differ from the largest group. */
+interface Split {
+  readonly deviating: readonly string[];
+  /** Whether that group has more than half of the compared members. */
+  readonly hasMajority: boolean;
+}
+
 /** Reports members whose keys differ from the other members' keys. */
 export const differentKeys: Rule = (facts) => {
+  const { hashes = [] } = facts;
   const alarms = answering(facts).flatMap(({ status }) => status?.alarms ?? []);
   const hasAlarm = alarms.some(({ kind }) => kind === 'CORRUPT');
   // The alarm names the member, unless the leader could not tell which one is wrong.
   const accused = facts.members.flatMap(({ id }) =>
     alarms.some(({ kind, memberId }) => kind === 'CORRUPT' && memberId === id) ? id : [],
   );
-  const deviating = facts.hashes === undefined ? accused : deviatingMembers(facts);
+  const positions = answering(facts).flatMap(({ memberId, position }) =>
+    memberId && position ? { memberId, ...position } : [],
+  );
+  const byRevision = splitOf(facts, positions, positionsConflict, () => true);
+  const split = byRevision ?? splitOf(facts, hashes, hashesDiffer, areComparable);
+  const areEqualNow = hashes.length > 0 && areAllEqual(hashes);
+  const deviating = split?.deviating ?? (areEqualNow ? [] : accused);
   if (deviating.length === 0 && !hasAlarm) return [];
-  const hashes = facts.hashes ?? [];
-  const first = hashes[0]?.revision;
   return [
     {
       id: 'keys-differ',
-      premises: [majorityPremise(facts, deviating)],
+      premises: [majorityPremise(facts, split)],
       members: deviating.map((id) => memberName(facts, id)),
       title:
         deviating.length === 0
           ? 'The CORRUPT alarm is active: the keys of the members differed'
           : `The keys differ from those of the rest of the cluster on ${listText(deviating.map((id) => memberName(facts, id)))}`,
       evidence: [
+        ...(byRevision ? positions : []).map(({ memberId, revision, minIndex, maxIndex }) => {
+          const index = minIndex === maxIndex ? minIndex : `${minIndex} to ${maxIndex}`;
+          return `${memberName(facts, memberId)}: revision ${revision} at applied index ${index}`;
+        }),
         ...hashes.map(
-          ({ memberId, hash }) =>
-            `${memberName(facts, memberId)}: hash ${hash} of the keys at revision ${first}`,
+          ({ memberId, hash, revision }) =>
+            `${memberName(facts, memberId)}: hash ${hash} of the keys at revision ${revision}`,
         ),
         ...(hasAlarm ? ['the CORRUPT alarm is active, so the cluster refuses writes'] : []),
       ],
@@ -46,8 +62,8 @@ export const differentKeys: Rule = (facts) => {
   ];
 };
 
-/** Hashes show which members are wrong only if more than half of them agree. */
-function majorityPremise(facts: Facts, deviating: readonly string[]): Premise {
+/** A comparison shows which members are wrong only if more than half of them agree. */
+function majorityPremise(facts: Facts, split: Split | undefined): Premise {
   if (mismatchedServers(facts).length > 0) {
     return {
       basis: 'assumed',
@@ -58,10 +74,7 @@ function majorityPremise(facts: Facts, deviating: readonly string[]): Premise {
       },
     };
   }
-  const compared = facts.hashes?.filter(
-    (each) => each.compactRevision === facts.hashes?.[0]?.compactRevision,
-  );
-  if (compared === undefined || 2 * deviating.length < compared.length) return OBSERVED;
+  if (split === undefined || split.hasMajority) return OBSERVED;
   return {
     basis: 'assumed',
     claim: 'which side is right: no majority has the same hash',
@@ -91,23 +104,32 @@ function remedy(facts: Facts, deviating: readonly string[], hasAlarm: boolean): 
 }
 
 /**
- * Groups the members by hash and returns the members outside the largest group. If two groups are
- * equally large, the group with the leader counts as correct. Members that are known to be damaged
- * have no vote.
+ * Returns undefined if no two members differ. Of equally large groups, that with the leader counts
+ * as correct. Members that are known to be damaged have no vote.
  */
-function deviatingMembers(facts: Facts): readonly string[] {
-  const compactRevision = facts.hashes?.[0]?.compactRevision;
+function splitOf<Answer extends { readonly memberId: string }>(
+  facts: Facts,
+  all: readonly Answer[],
+  differ: (a: Answer, b: Answer) => boolean,
+  canCompare: (a: Answer, b: Answer) => boolean,
+): Split | undefined {
   const damaged = mismatchedServers(facts).map(({ memberId }) => memberId);
-  const hashes = (facts.hashes ?? []).filter(
-    (each) => each.compactRevision === compactRevision && !damaged.includes(each.memberId),
-  );
+  const answers = all.filter(({ memberId }) => !damaged.includes(memberId));
   const leader = answering(facts).find(({ status }) => status?.leaderId)?.status?.leaderId;
-  const groups = groupedBy(hashes, ({ hash }) => hash);
-  const hasLeader = (group: readonly HashFacts[]) => group.some((one) => one.memberId === leader);
-  const [, ...others] = [...groups.values()].sort(
-    (a, b) => b.length - a.length || Number(hasLeader(b)) - Number(hasLeader(a)),
+  const [best] = answers
+    .map((one) => {
+      const group = answers.filter((other) => canCompare(one, other) && !differ(one, other));
+      const deviating = answers.filter((other) => differ(one, other));
+      return { group, deviating, hasLeader: group.some(({ memberId }) => memberId === leader) };
+    })
+    .filter(({ deviating }) => deviating.length > 0)
+    .sort((a, b) => b.group.length - a.group.length || Number(b.hasLeader) - Number(a.hasLeader));
+  return (
+    best && {
+      deviating: best.deviating.map(({ memberId }) => memberId),
+      hasMajority: 2 * best.group.length > all.length,
+    }
   );
-  return others.flat().map(({ memberId }) => memberId);
 }
 
 function memberName(facts: Facts, id: string): string {

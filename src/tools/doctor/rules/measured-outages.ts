@@ -1,4 +1,4 @@
-/** The doctor's rule for outages with which a member's metrics end, if no member says how it is now. */
+/** The doctor's rule for outages that metrics or etcdctl's saved output show, if no member says how it is now. */
 
 import { humanizeBytes } from '../../../base/go-format.js';
 import type { Facts } from '../facts.js';
@@ -15,13 +15,35 @@ const LOOP = { restarts: 4, withinMillis: 25 * 60_000, lastWithinMillis: 6 * 60_
 
 const ASK_CLUSTER: Step = { text: 'Run the doctor against the cluster for the steps to recover' };
 
-export const measuredOutages: SymptomRule = (facts, earlier) =>
-  (answering(facts).length > 0 ? [] : tracksOf(facts))
-    .flatMap((track) => [
-      ...restartLoop(facts, track),
-      ...(track.totals ? savedOutage(track.name, track.totals) : []),
-    ])
-    .filter(({ id }) => earlier.every((verdict) => verdict.id !== id));
+const ALARM_VERDICTS = { NOSPACE: 'quota-full', CORRUPT: 'keys-differ' } as const;
+
+export const measuredOutages: SymptomRule = (facts, earlier) => {
+  if (answering(facts).length > 0) return [];
+  const measured = tracksOf(facts).flatMap((track) => [
+    ...restartLoop(facts, track),
+    ...(track.totals ? savedOutage(track.name, track.totals) : []),
+  ]);
+  const isNewBeside = (known: readonly Pick<Verdict, 'id'>[]) => (verdict: Verdict) =>
+    known.every(({ id }) => id !== verdict.id);
+  return [...measured, ...savedAlarms(facts).filter(isNewBeside(measured))].filter(
+    isNewBeside(earlier),
+  );
+};
+
+function savedAlarms({ savedAlarms = [], savedMetrics = [] }: Facts): Verdict[] {
+  return Object.entries(ALARM_VERDICTS).flatMap(([kind, id]) => {
+    const evidence = [
+      ...savedAlarms
+        .filter((alarm) => alarm.kind === kind)
+        .map(({ source }) => `etcdctl shows it in ${source === '-' ? 'the input' : source}`),
+      ...savedMetrics
+        .filter(({ alarms }) => alarms?.includes(kind))
+        .map(({ name }) => `the saved metrics of ${name} show it`),
+    ];
+    const title = `The ${kind} alarm was active when this was saved, so the cluster refused writes`;
+    return evidence.length === 0 ? [] : { id, title, evidence, next: [ASK_CLUSTER] };
+  });
+}
 
 function restartLoop(facts: Facts, { name, history, logAt }: Track): Verdict[] {
   const now = facts.atMillis;

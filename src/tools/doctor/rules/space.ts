@@ -22,7 +22,7 @@ const UNKNOWN_QUOTA = Number.POSITIVE_INFINITY;
  */
 const WASTED_SHARE = 0.25;
 /** The quota is reported as nearly used up once this fraction of it is in use. */
-const FULL_SHARE = 0.85;
+export const FULL_SHARE = 0.85;
 /** If all databases are below this fraction of the quota, an alarm NOSPACE is a leftover. */
 const ROOMY_SHARE = 0.75;
 /**
@@ -61,7 +61,7 @@ interface Space {
   readonly freeBytes: number;
 }
 
-function spaces(facts: Facts): readonly Space[] {
+export function spaces(facts: Facts): readonly Space[] {
   return answering(facts).map((server) => {
     const { databaseBytes = 0, usedBytes = 0 } = server.status ?? {};
     const metric = (name: string) => total(server.metrics?.last ?? {}, name) ?? 0;

@@ -26,6 +26,8 @@ export interface MemberSeries extends Series {
   /** The pod, instance or file. */
   readonly name: string;
   readonly memberId: string | undefined;
+  /** The alarms on its last saved page. etcd has this metric since 3.6. */
+  readonly alarms?: readonly string[] | undefined;
 }
 
 /** What Prometheus has stored about one cluster. */

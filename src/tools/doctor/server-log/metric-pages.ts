@@ -17,6 +17,8 @@ const KEPT = new Set([
 /** Kubernetes' API server has others, such as `etcd_request_duration_seconds`. */
 const OF_SERVER = /^etcd_(server|disk|mvcc|network|debugging)_/;
 
+const ALARM = /^etcd_debugging_server_alarms\{.*\balarm_type="(NOSPACE|CORRUPT)"/;
+
 /** Indentation, quoting and fences; or curl's progress, which ends no line. */
 const MARGIN = String.raw`^(?:[\s>\x60]*|[\d\s.:kM-]*:[\d-]{2} +[\d.]+[kM]?)`;
 /** The file and the line's number. */
@@ -110,7 +112,9 @@ export class MetricPages {
     const { pages, account } = this.#store;
     const time =
       new Date(1000 * (total(samples, LAST_COLLECTION) ?? 0)).getTime() || this.#fileTime;
-    if (pages.length < MAX_PAGES) pages.push(seriesOf(detached(origin), [{ time, samples }]));
+    const alarms = entries.flatMap(([key, value]) => (value > 0 && ALARM.exec(key)?.[1]) || []);
+    const page = seriesOf(detached(origin), [{ time, samples }]);
+    if (pages.length < MAX_PAGES) pages.push({ ...page, ...(alarms.length > 0 && { alarms }) });
     else account.addUnread(this.#source, `there are more than ${MAX_PAGES} pages of metrics`);
   }
 }

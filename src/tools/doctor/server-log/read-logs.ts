@@ -14,7 +14,9 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { Chunks } from '../../archives/layers.js';
 import { MAX_ARCHIVED_FILES, UnpackBudget, UnpackRefusal } from '../../archives/refusal.js';
+import type { SavedAlarm } from '../facts.js';
 import { Account } from './account.js';
+import { alarmsIn } from './etcdctl-output.js';
 import { parseFile, textOf } from './file-formats.js';
 import { FileStreams } from './file-streams.js';
 import { LineParser } from './line-parser.js';
@@ -29,6 +31,8 @@ import type { Section, SectionStore } from './section.js';
 
 /** More of etcd's lines than this wait in a temporary file until they can be ordered. */
 const MAX_MEMORY_BYTES = 48 * 1024 * 1024;
+/** What etcdctl prints about a cluster is shorter. */
+const MAX_OUTPUT_BYTES = 128 * 1024;
 const QUOTED_CHARACTERS = 40;
 const SPACE = 0x20;
 
@@ -43,9 +47,13 @@ export interface ReadLogsOptions {
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
 }
 
-type Store = SectionStore & PageStore;
+interface Saved extends PageStore {
+  readonly alarms: SavedAlarm[];
+}
 
-interface Outcome extends PageStore {
+type Store = SectionStore & Saved;
+
+interface Outcome extends Saved {
   /** The paths that were read whole, and have no line of etcd. */
   readonly withoutEtcd: readonly string[];
 }
@@ -75,8 +83,8 @@ export async function readServerLogs<Reader extends { readonly add: RecordListen
     const relevant = await readInputs(inputs, store, options);
     const reader = newReader();
     replay(store, (record, log) => reader.add(record, log));
-    const { account, pages } = store;
-    return { reader, account, pages, withoutEtcd: pathsWithout(paths, relevant) };
+    const { account, pages, alarms } = store;
+    return { reader, account, pages, alarms, withoutEtcd: pathsWithout(paths, relevant) };
   } finally {
     store.spool.close();
   }
@@ -103,7 +111,7 @@ async function readIfOrdered(
   inputs: readonly Input[],
   listener: RecordListener,
   options: ReadLogsOptions,
-): Promise<PageStore | undefined> {
+): Promise<Saved | undefined> {
   const log: MemberLog = { sources: [] };
   let first: Section | undefined;
   const store = newStore(options, (record, section) => {
@@ -118,7 +126,7 @@ async function readIfOrdered(
     const [member] = store.sections.length === 1 ? membersOf(store.sections, store.account) : [];
     if (member === undefined) return undefined;
     Object.assign(log, member.log(store.account));
-    return { account: store.account, pages: store.pages };
+    return { account: store.account, pages: store.pages, alarms: store.alarms };
   } catch (error) {
     if (error instanceof NeedsOrdering) return undefined;
     throw error;
@@ -142,6 +150,7 @@ function newStore(
     account: new Account(),
     sections: [],
     pages: [],
+    alarms: [],
     passOn,
     latestTime: 0,
   };
@@ -182,8 +191,8 @@ async function readInputs(
   store: Store,
   options: ReadLogsOptions,
 ): Promise<readonly Input[]> {
-  const { account, sections, pages } = store;
-  const findings = () => sections.length + pages.length + account.unreadCount;
+  const { account, sections, pages, alarms } = store;
+  const findings = () => sections.length + pages.length + alarms.length + account.unreadCount;
   const total = inputs.reduce((sum, { size = 0 }) => sum + size, 0);
   let done = 0;
   const onBytes = (count: number): void => {
@@ -224,9 +233,13 @@ async function readFile(
   const streams = new FileStreams(name, isNamed, store);
   const pages = new MetricPages(name, fileTime, store);
   let lastByte = 0;
+  const head: Buffer[] = [];
+  let size = 0;
   async function* watched(): Chunks {
     for await (const chunk of chunks) {
       lastByte = chunk.at(-1) ?? lastByte;
+      size += chunk.length;
+      if (size <= MAX_OUTPUT_BYTES) head.push(Buffer.from(chunk));
       yield chunk;
     }
   }
@@ -236,7 +249,10 @@ async function readFile(
     pages.end(lastByte <= SPACE);
     streams.endPart();
   }
-  if (streams.hasUnknownFormat && streams.hasEtcd) {
+  const alarms = streams.hasEtcd ? [] : alarmsIn(name, textOf(Buffer.concat(head)), isNamed);
+  if (alarms.length > 0) {
+    store.alarms.push(...alarms.map((kind) => ({ kind, source: name })));
+  } else if (streams.hasUnknownFormat && streams.hasEtcd) {
     store.account.addUnread(
       `a part of ${name === '-' ? 'the log' : name}`,
       'it has etcd log lines in an unknown format',

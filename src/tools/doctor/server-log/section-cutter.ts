@@ -69,7 +69,8 @@ export class SectionCutter {
 
   #followStart({ message, level }: ParsedRecord, step: number): void {
     if (START.test(message)) {
-      if (step < 0) this.#cut();
+      // etcd writes the times of its first lines with more digits than those after them.
+      if (step <= -1) this.#cut();
       else if (this.#isPastStart) this.#previous = this.#cut();
       this.#section.beginsWithStart ||= this.#section.length === 0;
     }

@@ -15,8 +15,8 @@ import { costOf, MAX_EPISODES } from './digest/collector.js';
 import { talliesByMember } from './digest/severity.js';
 import { byCost, merged } from './digest/tally.js';
 import { effectsOf } from './effects.js';
-import { SLOW_MILLIS } from './evidence/probes.js';
-import { hasSlowSyncs, isSlowNow, NOTABLE_SHARE, slowSecondsIn } from './evidence/symptoms.js';
+import { NOTABLE_SHARE, SLOW_MILLIS } from './evidence/probes.js';
+import { hasSlowSyncs, isSlowNow, slowSecondsIn } from './evidence/symptoms.js';
 import { type Track, tracksOf } from './evidence/tracks.js';
 import { quotaIncidents } from './full-database.js';
 import { lastScrapeOf, measuredPeriods, reachesPresent } from './measured-periods.js';
@@ -75,7 +75,7 @@ function find(facts: Facts): Findings {
     if (rank >= MAX_EPISODES && state === 'over') return [];
     return incidentOf(sceneOf(facts, sighting, sighting.costMillis, state === 'ongoing'), state);
   });
-  const found = [...withRecurrence(timed), ...quotaIncidents(facts)];
+  const found = [...withRecurrence(timed), ...spikeIncidents(facts), ...quotaIncidents(facts)];
   if (timed.every(({ state }) => state !== 'ongoing')) found.push(...liveIncidents(facts));
   const hasOnlyTotals = slowness === undefined && history === undefined;
   if (
@@ -174,6 +174,7 @@ function incidentOf(scene: Scene, state: Incident['state']): Incident {
       (source === 'history' && slowSecondsIn(span) > 0)
     );
   });
+  const comparison = comparisonOf(scene);
   return {
     start,
     end,
@@ -181,11 +182,25 @@ function incidentOf(scene: Scene, state: Incident['state']): Incident {
     state,
     members: hit.map(({ name }) => name),
     costMillis,
-    comparison: comparisonOf(scene),
-    causes: explain(scene),
+    comparison,
+    causes: explain(scene, comparison),
     effects: effectsOf(scene),
     requests: byCost(merged(witnesses.map(({ tally }) => tally)).shapes),
   };
+}
+
+/** Any busy member has short spikes, so they are a finding only if one cause accounts for them. */
+function spikeIncidents(facts: Facts): Incident[] {
+  const { spikes, end: logEnd = 0 } = facts.slowness ?? {};
+  if (spikes === undefined) return [];
+  const { count, start, end } = spikes;
+  const haveStopped = logEnd - end > (LULL_TOLERANCE * (end - start)) / (count - 1);
+  // Metrics of such a long period are means, in which the spikes vanish.
+  const scene = sceneOf({ ...facts, history: undefined }, spikes, costOf(spikes), false);
+  const incident = incidentOf(scene, haveStopped ? 'over' : 'unknown');
+  if (incident.causes[0].confidence === 'unknown') return [];
+  const effect = `it came in ${many(count, 'short spike')}, of ${durationText(costOf(spikes) / count)} on average`;
+  return [{ ...incident, effects: [effect, ...incident.effects] }];
 }
 
 function liveIncidents(facts: Facts): Incident[] {

@@ -20,6 +20,7 @@ import {
   valueText,
 } from './causes/wording.js';
 import { groupBy } from './digest/time-slots.js';
+import { SLOW_MILLIS, usualReadMillis } from './evidence/probes.js';
 import { tracksOf } from './evidence/tracks.js';
 import { findingsOf, incidentsOf } from './incidents.js';
 import { measuredPeriodOf } from './lanes.js';
@@ -49,7 +50,8 @@ export function summaryOf(
   const incidents = shownIncidents(facts, verdicts);
   const alike = groupBy(
     incidents.filter(({ state }) => state !== 'ongoing'),
-    ({ causes }) => causes.map(({ title }) => title).join(),
+    // The title of an unknown cause has the figures of its own incident.
+    ({ causes }) => causes.map(({ id, title }) => (id === 'slow-requests' ? id : title)).join(),
   );
   const omitted = alike.slice(MAX_SHOWN).flat().length + findingsOf(facts).omitted;
   const past = alike
@@ -86,9 +88,11 @@ function headlineOf(facts: Facts, incidents: readonly Incident[]): string {
     incidents.filter((each) => each.state === state).length;
   const { slowness, history, servers } = facts;
   if (incidents.every(({ isTimed }) => !isTimed)) {
-    return servers.length > 0
-      ? 'The cluster is not slow now, but it has been.'
-      : 'The saved metrics show slowness, but not when it was or whether it is over.';
+    if (servers.length === 0)
+      return 'The saved metrics show slowness, but not when it was or whether it is over.';
+    return servers.some((server) => usualReadMillis(server) >= SLOW_MILLIS)
+      ? 'The cluster has been slow.'
+      : 'The cluster is not slow now, but it has been.';
   }
   const { start, end } = spanOf([slowness ?? [], history ? measuredPeriodOf(facts) : []].flat());
   const sources = [slowness ? 'server logs' : [], history ? 'metrics' : []].flat().join(' and ');
@@ -161,7 +165,7 @@ function calmMetricsRemarks(facts: Facts): string[] {
   }
   if (saved.length > 0) {
     texts.push(
-      `No slowness found in the saved metrics of ${namesText(saved)}. They are totals, in which a short incident or an alarm does not show.`,
+      `No slowness found in the saved metrics of ${namesText(saved)}. They are totals, in which a short incident does not show, nor an alarm before etcd 3.6.`,
     );
   }
   return texts;

@@ -41,7 +41,11 @@ export class MemberHistory {
   add(record: LogRecord): void {
     const trouble = troubleIn(record);
     const phase = START_LINES.findIndex((pattern) => pattern.test(record.message));
-    if (this.#beginsRun(record, phase, trouble)) this.#beginRun(record.time);
+    if (this.#beginsRun(record, phase, trouble)) {
+      this.#beginRun(record.time);
+      this.#run.lacksStart = true;
+    }
+    if (phase >= 0 || trouble?.isFatal || isOfStart(record)) this.#run.lacksStart = false;
     if (phase >= 0) this.#startPhase = phase + 1;
     this.#run.add(record, trouble);
     if (this.#run.hasServed) this.#startPhase = PAST_START;
@@ -165,6 +169,10 @@ export class MemberHistory {
   }
 }
 
+function isOfStart({ message }: LogRecord): boolean {
+  return SETTINGS_LINE.test(message) && !message.startsWith('clos');
+}
+
 function latestFailure(runs: readonly Run[]): LogEvent | undefined {
   const failures = runs.flatMap(({ events }) => {
     const fatal = events.filter(({ isFatal }) => isFatal);
@@ -174,6 +182,6 @@ function latestFailure(runs: readonly Run[]): LogEvent | undefined {
   return latest && { ...latest, count: failures.filter(({ kind }) => kind === latest.kind).length };
 }
 
-function summaryOf({ startTime, lastTime, end, hasServed }: LogRun): LogRun {
-  return { startTime, lastTime, end, hasServed };
+function summaryOf({ startTime, lastTime, end, hasServed, lacksStart }: LogRun): LogRun {
+  return { startTime, lastTime, end, hasServed, ...(lacksStart && { lacksStart }) };
 }

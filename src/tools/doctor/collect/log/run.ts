@@ -29,7 +29,9 @@ const MAX_UNEXPLAINED = 3;
 /** After a pause of this length, the same message begins a new event. etcd's prober repeats sooner. */
 const MAX_PAUSE_MILLIS = 120_000;
 
-export const READY = /^(embed: )?ready to serve client requests/;
+/** Each release and embedder logs only some of these when it has joined its cluster and serves. */
+export const READY =
+  /^(?:embed: )?(?:ready to serve client requests|serving (?:insecure )?client (?:traffic|requests))|^published local member|^etcdserver: published \{/;
 const ID = /^[0-9a-f]{2,16}$/;
 /** The frames on top of a stack that belong to the panic itself. */
 const PANIC_FRAME = /^(runtime[./]|panic\(|internal\/|bytes\.|sort\.)/;
@@ -41,6 +43,7 @@ export class Run implements LogRun {
   lastTime: number | undefined;
   end: LogRun['end'];
   hasServed = false;
+  lacksStart = false;
   memberId: string | undefined;
   clusterId: string | undefined;
   version: string | undefined;
@@ -76,7 +79,8 @@ export class Run implements LogRun {
     if (record.format !== 'plain' || trouble !== undefined)
       this.lastTime = record.time ?? this.lastTime;
     if (isOwnWarning(record)) {
-      this.#addWarning(record);
+      // The prober reports a peer for a while after it is back. Other rules judge whether that lasts.
+      if (trouble?.kind !== 'peer-unhealthy') this.#addWarning(record);
       // The rules know the errors of a process only as the reason for its end.
       const isKnown = trouble !== undefined && (trouble.isFatal || !isProcessError(trouble.kind));
       if (record.level === 'error' && !isKnown && !isAboutConnection(record))
@@ -206,6 +210,7 @@ const PROGRESS: readonly (readonly [RegExp, LineReader])[] = [
   ],
   [/^(?:\S+: )?removed member/, readRemoval],
   [/^(?:\S+: )?peer (?:\w+ )?became (in)?active/, readConnection],
+  [/^(?:\S+: )?established (?:a )?TCP streaming connection/, forgetWarnings],
   [/^\w+ switched to configuration voters=\(([\w ]*)\)(?: learners=\(([\w ]*)\))?/, readLearners],
 ];
 const ANY_PROGRESS = new RegExp(PROGRESS.map(([{ source }]) => source).join('|'));
@@ -239,8 +244,12 @@ function readClusterVersion(run: Run, record: LogRecord): void {
   run.clusterVersion = valid(version, /^3\.[1-9]\d*$/);
 }
 
-function outliveWarnings(run: Run): void {
+function forgetWarnings(run: Run): void {
   run.warnings = undefined;
+}
+
+function outliveWarnings(run: Run): void {
+  forgetWarnings(run);
   for (const [key, error] of run.unexplained)
     run.unexplained.set(key, { ...error, isOutlived: true });
 }

@@ -19,6 +19,8 @@ const MAX_CACHED_TEXTS = 1000;
 /** These quote settings or requests, in which a key or a value could look like any error. */
 const QUOTING =
   /environment variable (?!is shadowed)|took too long|\btrace\[|request stats|failed to apply request "/;
+/** The error comes last, after the request. etcd 3.6 logs nothing else about an alarm that stays. */
+const REFUSED_WRITE = /^(?:etcdserver: )?failed to apply request.*(?<!["\\])etcdserver: no space$/s;
 /** The only lines of the level "info" that can tell of trouble. */
 const NOTABLE_INFO =
   /rejected connection|signal|new election|lost leader|flocked|data-dir used|not a member/;
@@ -26,9 +28,9 @@ const NOTABLE_INFO =
 const OF_A_CLIENT = /grpc: |retrying of unary invoker/;
 /** A client has hung up on a watch or a keep-alive. */
 const ENDED_STREAM = /(from|to) gRPC stream/;
-/** Healthy members warn of these at each start, and during a rolling upgrade. */
+/** Healthy members warn of these at each start, when a peer connects anew, and during an upgrade. */
 const ROUTINE =
-  /Running http and grpc|simple token is not|check file permission|isn't recommended|[dD]eprecated|is not up-to-date|has a higher version|higher-versioned member|found invalid file|'data-dir' was empty|update storage version|Failed to detect storage schema/;
+  /Running http and grpc|closed (an existing )?TCP streaming connection|simple token is not|check file permission|isn't recommended|[dD]eprecated|is not up-to-date|has a higher version|higher-versioned member|found invalid file|'data-dir' was empty|update storage version|Failed to detect storage schema/;
 /** The messages with which a member reports that its own connection to another has failed. */
 const OUTGOING =
   /prober |health check for peer|clock difference|became inactive|failed to dial|failed to reach the peer|request sent was ignored|get cluster response|resolv(e|ing) .*host|another history/i;
@@ -40,6 +42,12 @@ const DETAIL_FIELDS = ['error', 'environment-variable', 'alarm', 'clock-drift', 
 const kinds = new Map<string, LogKind | undefined>();
 
 export function troubleIn(record: LogRecord): Trouble | undefined {
+  if (isRefusedWrite(record))
+    return {
+      kind: 'no-space',
+      text: 'failed to apply request: etcdserver: no space',
+      isFatal: false,
+    };
   if (!mayTellOfTrouble(record)) return undefined;
   const text = messageWithDetails(record);
   const kind = cachedKindOf(text);
@@ -93,6 +101,12 @@ export function peerIdIn(record: LogRecord): string | undefined {
     PEER_FIELDS.map((name) => record.field(name)).find(Boolean) ??
     PEER_IN_TEXT.exec(record.message)?.[1];
   return id !== undefined && /^[0-9a-f]{2,16}$/.test(id) ? id : undefined;
+}
+
+function isRefusedWrite(record: LogRecord): boolean {
+  return (
+    record.message.includes('failed to apply') && REFUSED_WRITE.test(messageWithDetails(record))
+  );
 }
 
 function mayTellOfTrouble({ level, message }: LogRecord): boolean {

@@ -2,7 +2,13 @@
 
 import type { Facts } from '../../facts.js';
 import { coverageText } from '../../log-coverage.js';
-import { finalWarnings, isCurrent, isExcerpt, timeText, unexplainedText } from '../../log-state.js';
+import {
+  endsInStart,
+  finalWarnings,
+  isCurrent,
+  timeText,
+  unexplainedText,
+} from '../../log-state.js';
 import { incidentsOf } from '../../slowness/incidents.js';
 import type { Rule, Step } from '../../verdict.js';
 import { type Author, currentAuthors, hasOnlyLogs } from './authors.js';
@@ -60,12 +66,12 @@ export const incompleteLogs: Rule = (facts) => {
 
 /** Returns what keeps a member's log from counting as healthy. */
 export function doubtsAbout({ name, log }: Author, facts: Facts): readonly string[] {
-  const { end, hasServed, lastTime } = log.run;
+  const { lastTime } = log.run;
   const doubts = (log.unexplained ?? [])
     .filter((error) => !error.isOutlived && isCurrent(log, error))
     .map((error) => unexplainedText(error, name));
   if (log.isFragment) doubts.push(`the log of ${name} has no line that only etcd writes`);
-  if (end === undefined && !hasServed && !isExcerpt(log)) {
+  if (endsInStart(log)) {
     const when = lastTime === undefined ? '' : ` at ${timeText(lastTime)}`;
     doubts.push(
       `the log of ${name} ends${when}, before it was ready to serve. It may still be starting, or have been killed, for example for exceeding a memory limit`,

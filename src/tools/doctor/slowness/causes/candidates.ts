@@ -1,6 +1,6 @@
 /** Says what may have caused an incident whose cause was not measured, and what would decide. */
 
-import type { Cause } from '../../incident.js';
+import type { Cause, Comparison } from '../../incident.js';
 import { FSYNCS, ROUND_TRIPS } from '../../series/readings.js';
 import { SIGNALS } from '../../series/signals.js';
 import type { Tally } from '../../slowness-facts.js';
@@ -15,15 +15,19 @@ import {
   wasBusy,
   wasIdle,
 } from './scene.js';
-import { clockText, many, namesText, rangeText, shapeText } from './wording.js';
+import { clockText, many, namesText, rangeText, shapeText, valueText } from './wording.js';
 
 /** Requests only waited if Raft took this part of their time. */
 const WAITING_SHARE = 0.8;
+const UNKNOWN = 'the evidence does not show why';
 
-export function unexplained(scene: Scene): Cause {
+export function unexplained(scene: Scene, comparison: Comparison): Cause {
   const { witnesses, isAlone } = scene;
   const all = merged(witnesses.map(({ tally }) => tally));
-  const hasFastLinks = witnesses.every(({ during }) => during.roundTrip < SIGNALS.roundTrip.floor);
+  // etcd measures round trips only every 30 s, so they can miss a link that a scrape finds full.
+  const hasFastLinks = witnesses.every(
+    (each) => each.during.roundTrip < SIGNALS.roundTrip.floor && !hadSlowScrapes(each),
+  );
   const hasTimeouts = measureOf(all, 'peerTimeout').count > 0;
   const candidates = [
     ...(witnesses.every(hadFastDisk) ? [] : ['a slow disk']),
@@ -38,18 +42,34 @@ export function unexplained(scene: Scene): Cause {
   const requestMillis = measureOf(all, 'read').total + measureOf(all, 'write').total;
   const haveWaited = measureOf(all, 'raftWait').total / requestMillis >= WAITING_SHARE;
   const busy = witnesses.filter((each) => wasBusy(scene, each));
+  const change = largestChange(comparison);
   return {
     id: 'slow-requests',
-    title: 'Requests were slow, and the evidence does not show why',
+    title: `Requests were slow${change ? ` while ${change}` : `, and ${UNKNOWN}`}`,
     confidence: 'unknown',
     evidence: [
       ...(haveWaited ? ['they spent their time waiting for Raft, not on their own work'] : []),
       ...(busy.length > 0 ? [`${namesText(busy)} used a lot of CPU meanwhile`] : []),
       ...witnesses.flatMap((witness) => clues(scene, witness)),
-      `candidates: ${candidates.join(', ')}`,
+      `${change ? `${UNKNOWN}; ` : ''}candidates: ${candidates.join(', ')}`,
     ],
     next: [{ text: decidingStep(scene) }],
   };
+}
+
+/** Names the signal that has changed most, without calling it the cause. */
+function largestChange({ changes }: Comparison): string | undefined {
+  for (const { signal, member, before, during } of changes) {
+    const { group, label, unit } = SIGNALS[signal];
+    if (group === 'symptom' || before === undefined) continue;
+    const change = `from ${valueText(before, unit)} to ${valueText(during, unit)}`;
+    return `${member}'s ${label} ${during > before ? 'rose' : 'fell'} ${change}`;
+  }
+  return undefined;
+}
+
+function hadSlowScrapes({ during, before }: Witness): boolean {
+  return during.scrape - before.scrape >= SIGNALS.scrape.floor;
 }
 
 /** Returns the requests that took long by themselves, but may only have waited for a lock. */
@@ -83,6 +103,11 @@ function clues(scene: Scene, witness: Witness): string[] {
       `${name}, the leader, sent no heartbeat for ${rangeText(gaps)}, ${many(gaps.count, 'time')}`,
     );
   }
+  if (hadSlowScrapes(witness)) {
+    texts.push(
+      `the metrics of ${name} took ${valueText(witness.during.scrape, 'seconds')} to scrape: its process was starved or busy, or its link was full`,
+    );
+  }
   if (timeouts > 1)
     texts.push(
       `${name} lost contact with peers: ${many(timeouts, 'connection')} timed out or found no route`,
@@ -100,7 +125,7 @@ function decidingStep(scene: Scene): string {
     return 'The process was busy, so find out what its clients began to do at that time';
   }
   if (witnesses.some(({ source }) => source === 'history' || source === 'sample')) {
-    return "Look at the CPU use, throttling and memory pressure of the members' machines at that time";
+    return "Look at the CPU use, throttling, memory pressure and network traffic of the members' machines at that time";
   }
   if (facts.history === undefined) {
     const network = isAlone ? '' : `, ${ROUND_TRIPS} a slow network`;

@@ -1,6 +1,6 @@
 /** Names the causes of an incident that were measured, or else the candidates. */
 
-import type { Cause, Incident } from '../../incident.js';
+import type { Cause, Comparison, Incident } from '../../incident.js';
 import { unexplained } from './candidates.js';
 import { slowDisk } from './disk.js';
 import { surgeOfLoad } from './load.js';
@@ -29,12 +29,12 @@ const DETECTORS: readonly Detector[] = [
   laggingMember,
 ];
 
-export function explain(scene: Scene): Incident['causes'] {
+export function explain(scene: Scene, comparison: Comparison): Incident['causes'] {
   const found: Explanation[] = [];
   for (const detect of DETECTORS) found.push(...detect(scene, found));
   const major = found.filter(({ isMinor }) => !isMinor);
   const minor = found.filter(({ id }) => major.every((other) => other.id !== id));
-  const [first = unexplained(scene), ...others] = major.map(causeOf);
+  const [first = unexplained(scene, comparison), ...others] = major.map(causeOf);
   return [first, ...others, ...minor.map(causeOf)];
 }
 

@@ -1,12 +1,10 @@
 /** Finds a process that did not run: it was throttled, frozen or killed. */
 
-import { SIGNALS } from '../../series/signals.js';
 import type { MemberEvent } from '../../slowness-facts.js';
 import { RESTART_MILLIS } from '../digest/severity.js';
 import { measureOf } from '../digest/tally.js';
 import { pausesOf } from '../evidence/probes.js';
 import { hasSlowSyncs } from '../evidence/symptoms.js';
-import { hadFastDisk } from './disk.js';
 import {
   type Detector,
   type Explanation,
@@ -35,7 +33,7 @@ const MAX_LIVELY_SHARE = 0.2;
 export const pausedProcess: Detector = (scene, found) =>
   scene.witnesses.flatMap((witness): Explanation[] => {
     if (isExplained(witness, found) || wasBusy(scene, witness)) return [];
-    const finders = [slowProbes, slowScrapes, lateHeartbeats, missedElection];
+    const finders = [slowProbes, lateHeartbeats, missedElection];
     const signs = finders.flatMap((find) => find(scene, witness));
     if (signs.length === 0) return [];
     const { name, live, during } = witness;
@@ -67,17 +65,6 @@ function slowProbes(scene: Scene, witness: Witness): string[] {
   if (pauses.length === 0 || !wasIdle(scene, witness) || hasSlowSyncs(span)) return [];
   return [
     `${pauses.length} of the doctor's ${live?.probes?.localMillis.length} requests that need neither disk nor peers took up to ${durationText(Math.max(...pauses))}`,
-  ];
-}
-
-function slowScrapes(scene: Scene, witness: Witness): string[] {
-  const { during, before } = witness;
-  // A slow link slows the scrapes too, and some metrics wait for a commit.
-  const hasFastLinks = scene.isAlone || during.roundTrip < SIGNALS.roundTrip.floor;
-  const isSlower = during.scrape - before.scrape >= SIGNALS.scrape.floor;
-  if (!(isSlower && hasFastLinks && hadFastDisk(witness) && wasIdle(scene, witness))) return [];
-  return [
-    `its metrics took ${durationText(1000 * during.scrape)} to scrape, while its disk was fast`,
   ];
 }
 

@@ -2,7 +2,7 @@
 
 import { median } from '../../series/numbers.js';
 import { CHRONIC, runsOf, spanOf, withPeaksApart } from '../../series/runs.js';
-import type { Episode, MemberEvent, Tally } from '../../slowness-facts.js';
+import type { Episode, MemberEvent, SlownessFacts, Tally } from '../../slowness-facts.js';
 import {
   isFrequent,
   isSerious,
@@ -18,8 +18,13 @@ const EDGE_MILLIS = 5000;
 /** An event this long before an episode may have set it off. */
 const LEAD_MILLIS = 15_000;
 const MAX_EVENTS = 100;
+/** As many as an hourly job causes in half a day. */
+const MIN_SPIKES = 12;
 
-export function episodesOf(slots: readonly Slot[], events: readonly MemberEvent[]): Episode[] {
+export function episodesOf(
+  slots: readonly Slot[],
+  events: readonly MemberEvent[],
+): Pick<SlownessFacts, 'episodes' | 'spikes'> {
   const episodes: Episode[] = [];
   const left = new Set(slots);
   const quiet = slots.filter((slot) => !isNotable(slot));
@@ -39,16 +44,21 @@ export function episodesOf(slots: readonly Slot[], events: readonly MemberEvent[
     episodes.push(episode);
     for (const slot of [...run, ...near]) left.delete(slot);
   }
-  return [...episodes, ...scattered(withoutRestarts([...left], events))].sort(
-    (a, b) => a.start - b.start,
-  );
+  // Slowness that is mild at each moment may still not go away, such as a periodic list.
+  const mild = runsOf(withoutRestarts([...left], events), CHRONIC.millis);
+  const frequent = mild.filter(isFrequent);
+  episodes.push(...frequent.map((run) => episodeOf(run, [], 0)));
+  return {
+    episodes: episodes.sort((a, b) => a.start - b.start),
+    spikes: spikesIn(mild.filter((run) => !frequent.includes(run)).flat()),
+  };
 }
 
-/** Finds slowness that is mild at each moment but does not go away, such as a periodic list. */
-function scattered(slots: readonly Slot[]): Episode[] {
-  return runsOf(slots, CHRONIC.millis)
-    .filter(isFrequent)
-    .map((run) => episodeOf(run, [], 0));
+/** Joins the bursts that are too brief and too far apart for an episode, if there are many. */
+function spikesIn(slots: readonly Slot[]): SlownessFacts['spikes'] {
+  const bursts = runsOf(slots.filter(isNotable));
+  if (bursts.length < MIN_SPIKES) return undefined;
+  return { ...episodeOf(bursts.flat(), [], 0), count: bursts.length };
 }
 
 function episodeOf(slots: Slot[], events: readonly MemberEvent[], lullMillis: number): Episode {

@@ -4,7 +4,7 @@ import type { ServerFacts } from '../../facts.js';
 import { either, SIGNALS, stalledSecondsIn } from '../../series/signals.js';
 import { Span } from '../../series/span.js';
 import { BRIEF } from '../digest/severity.js';
-import { pausesOf, SLOW_MILLIS, slowReadsOf } from './probes.js';
+import { NOTABLE_SHARE, pausesOf, SLOW_MILLIS, slowReadsOf } from './probes.js';
 import { sampleOf, type Track, totalsOf } from './tracks.js';
 
 /** At this duration a member confirms 20 writes in a row per second. SSDs need 1 ms, others 20. */
@@ -13,8 +13,6 @@ const SLOW_SYNC_SECONDS = 0.05;
 const STALLED_SYNC_SECONDS = 0.5;
 /** Fewer syncs say too little about a disk. A start makes several slow ones by itself. */
 const MIN_SYNCS = { recent: 5, sinceStart: 20 };
-/** etcd's alerts judge the 99th percentile of requests, and fire if 1% of them fail. */
-export const NOTABLE_SHARE = 0.01;
 /** A client that ends cancels a request or two, whatever the server does. */
 const MIN_FAILURES = 3;
 /** One slow request of an otherwise idle member stands for no more slow time than this. */

@@ -1,0 +1,68 @@
+/** The check of equal data, against real members. */
+
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import Doctor from '../../src/commands/doctor.js';
+import type { Check, Verdict } from '../../src/tools/doctor/verdict.js';
+import { succeed } from '../safety/support.js';
+import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
+import { startRealCluster } from '../support/real-cluster.js';
+import { type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
+import { runCommand } from '../support/run-command.js';
+import { tempDir } from '../support/temp-dir.js';
+
+async function dataCheck(endpoints: string) {
+  const argv = [`--endpoints=${endpoints}`, PATIENT_COMMAND, '-w=json'];
+  const { stdout } = await runCommand(Doctor, argv, { program: 'etcdkit' });
+  const { checks, verdicts }: { checks: Check[]; verdicts: Verdict[] } = JSON.parse(stdout);
+  return { ...checks[1], members: verdicts.find(({ id }) => id === 'keys-differ')?.members };
+}
+
+describeReleases("doctor's check of the data", ALL_RELEASES, (release) => {
+  const flags = ['--unsafe-no-fsync'];
+
+  it('passes members that are idle after a compaction, or busy', async () => {
+    const { members, endpoints, stop } = await startRealCluster(3, { release, flags });
+    onTestFinished(stop);
+    await succeed(`put a 1 --endpoints=${endpoints}`);
+    members[0]?.ctl(['compact', '--physical', '2']);
+    expect((await dataCheck(endpoints)).state).not.toBe('failed');
+
+    let isBusy = true;
+    const load = (async () => {
+      while (isBusy) await succeed(`put a 2 --endpoints=${endpoints}`);
+    })();
+    await succeed(`put a 3 --endpoints=${endpoints}`);
+    const check = await dataCheck(endpoints);
+    isBusy = false;
+    await load;
+    expect(check.state, check.detail).toBe('ok');
+  });
+
+  it('fails a member that was restored with another bump', async () => {
+    const directory = await tempDir();
+    const old = await startRealCluster(3, { release, flags });
+    onTestFinished(old.stop);
+    const snapshot = join(directory, 'snapshot.db');
+    await succeed(`put a 1 --endpoints=${old.endpoints}`);
+    await succeed(`snapshot save ${snapshot} --endpoints=${old.members[0]?.endpoint}`);
+    await old.stop();
+    const peer = ({ ports }: RealEtcd) => `http://127.0.0.1:${ports.peer}`;
+    const list = old.members.map((member, at) => `m${at}=${peer(member)}`).join();
+    for (const [at, member] of old.members.entries()) {
+      const bump = `--bump-revision=${at === 2 ? 2000 : 1000} --mark-compacted`;
+      await succeed(
+        `snapshot restore ${snapshot} --data-dir=${directory}/m${at} --name=m${at} --initial-cluster=${list} --initial-advertise-peer-urls=${peer(member)} ${bump}`,
+      );
+    }
+    await Promise.all(
+      old.members.map(async ({ ports }, at) => {
+        const dataDir = join(directory, `m${at}`);
+        const member = await startRealEtcd({ release, ports, dataDir, flags: [`--name=m${at}`] });
+        onTestFinished(() => member.kill());
+      }),
+    );
+    expect(await dataCheck(old.endpoints)).toMatchObject({ state: 'failed', members: ['m2'] });
+  });
+});

@@ -1,0 +1,155 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { CertificateFacts } from '../../../src/protocol/tls/certificate-facts.js';
+import type { Facts } from '../../../src/tools/doctor/facts.js';
+import { positionsConflict } from '../../../src/tools/doctor/key-comparison.js';
+import { reportJson, reportText } from '../../../src/tools/doctor/report.js';
+import { conclude } from '../../../src/tools/doctor/rules/conclude.js';
+import { SEED } from '../../support/scale.js';
+import { cluster, member, type ServerOptions, server, silentServer } from './facts.js';
+
+const FSYNCS = {
+  etcd_disk_wal_fsync_duration_seconds_count: 1000,
+  etcd_disk_wal_fsync_duration_seconds_sum: 4,
+};
+const hash = (number: number, more = {}) => {
+  return { memberId: `a${number}`, hash: 7, revision: 81_302, compactRevision: 900, ...more };
+};
+const at = (revision: number, minIndex = 50, maxIndex = minIndex) => {
+  return { more: { position: { revision, minIndex, maxIndex } } };
+};
+
+/** A healthy cluster, except for the options of each server. */
+function three(options: readonly ServerOptions[] = [], more: Partial<Facts> = {}): Facts {
+  const servers = [1, 2, 3].map((number) => {
+    const own = options[number - 1] ?? {};
+    return server(number, { first: FSYNCS, ...own, more: { readMillis: 2, ...own.more } });
+  });
+  return cluster(servers, { hashes: [hash(1), hash(2), hash(3)], ...more });
+}
+
+function checkOf(name: string, facts: Facts): string {
+  const check = conclude(facts).checks.find((each) => each.name === name);
+  return `${check?.state}: ${check?.detail}`;
+}
+
+function textOf(facts: Facts): string {
+  const { verdicts, checks } = conclude(facts);
+  return reportText(facts, verdicts, undefined, { checks });
+}
+
+it('a healthy cluster shows the evidence of each check', () => {
+  expect(textOf(three())).toBe(`No problem found: 3 members, version 3.7.1, database 20 MB.
+  ok           quorum        3 of 3 members, led by m1
+  ok           data          equal hashes at revision 81,302
+  ok           latency       reads 2 ms, WAL fsyncs 4 ms
+  ok           space         1% of the quota, no alarm
+  n/a          certificates  the members use no TLS
+`);
+});
+
+it('a check that was not made is in the first line, and keeps the exit code', () => {
+  const large = { status: { usedBytes: 510e6, databaseBytes: 510e6 } };
+  const facts = three([large, large, large], { hashes: undefined });
+  expect(textOf(facts)).toMatch(/^No problem found: .* Not checked: data\.\n.*--compare-hashes/s);
+  expect(JSON.parse(reportJson(facts, conclude(facts)))).toMatchObject({
+    healthy: true,
+    checks: { 1: { name: 'data', state: 'not-checked' } },
+  });
+});
+
+it('a cluster that lacks one member has a quorum, and is not healthy', () => {
+  const { servers } = three();
+  const facts = cluster([...servers.slice(0, 2), silentServer(3)], { hashes: [hash(1), hash(2)] });
+  expect(conclude(facts).isHealthy).toBe(false);
+  expect(checkOf('quorum', facts)).toBe('ok: 2 of 3 members, led by m1');
+  for (const name of ['data', 'latency', 'space'])
+    expect(checkOf(name, facts)).toMatch(/^not-checked: .*m3/);
+});
+
+describe('the data of the members', () => {
+  it('differs if they have other revisions at one index, even without hashes', () => {
+    const facts = three([at(1000), at(1000), at(1001)], { hashes: undefined });
+    expect(checkOf('data', facts)).toMatch(/^failed: .* on m3$/);
+    expect(checkOf('data', three([at(1000), at(1000), at(1001, 51)]))).toMatch(/^ok/);
+  });
+
+  it('is not called equal beside a member with another compact revision', () => {
+    const other = hash(1, { compactRevision: 5, hash: 9 });
+    expect(checkOf('data', three([], { hashes: [other, hash(2), hash(3)] }))).toMatch(
+      /^not-checked: .*m1 5 to 81,302, m2 900 to/,
+    );
+    const facts = three([], { hashes: [other, hash(2), hash(3, { hash: 8 })] });
+    expect(checkOf('data', facts)).toMatch(/^failed/);
+    expect(textOf(facts)).toContain('not confirmed: which side is right');
+  });
+
+  it('never differs by positions that one log can explain', () => {
+    const reading = fc.array(fc.nat(60), { minLength: 3, maxLength: 3 });
+    const property = fc.property(
+      fc.array(fc.boolean()),
+      reading,
+      reading,
+      (writes, ...readings) => {
+        const positionOf = (indexes: number[]) => {
+          const [minIndex = 0, index, maxIndex = 0] = indexes.toSorted((a, b) => a - b);
+          return { minIndex, maxIndex, revision: writes.slice(0, index).filter(Boolean).length };
+        };
+        return !positionsConflict(positionOf(readings[0]), positionOf(readings[1]));
+      },
+    );
+    fc.assert(property, { seed: SEED, numRuns: 1000 });
+  });
+});
+
+describe('a member whose every answer takes 700 ms', () => {
+  const probes = { localMillis: [700, 701, 702], linearizableMillis: [700, 701, 702, 703] };
+  const withSlow = (count: number) =>
+    three([
+      {
+        first: { ...FSYNCS, etcd_server_slow_apply_total: 0 },
+        last: { etcd_server_slow_apply_total: count },
+        more: { readMillis: 700, probes },
+      },
+    ]);
+
+  it('is slow if it counts slow requests itself', () => {
+    expect(checkOf('latency', withSlow(19))).toMatch(/^failed/);
+  });
+
+  it('may otherwise be far away', () => {
+    expect(conclude(withSlow(0)).isHealthy).toBe(true);
+    expect(checkOf('latency', withSlow(0))).toMatch(/^not-checked: reads take 701 ms/);
+  });
+});
+
+describe('certificates', () => {
+  const certificate = (daysLeft: number): CertificateFacts => ({
+    daysLeft,
+    fingerprint: `${daysLeft}`,
+    subject: 'CN=a',
+    issuer: 'CN=b',
+    notAfter: '2030-01-01',
+    notBefore: '2020-01-01',
+    alternativeNames: [],
+    key: 'P-256',
+    serial: '1',
+    isAuthority: false,
+  });
+  const url = 'https://10.0.0.1:2380';
+  const withTls = (client?: number, peer?: number) =>
+    cluster([server(1, { more: { certificate: client ? certificate(client) : undefined } })], {
+      members: [member(1, { peerUrls: [url], clientUrls: ['https://10.0.0.1:2379'] })],
+      peers: peer ? [{ endpoint: url, certificate: certificate(peer) }] : [],
+      ports: peer ? [{ url, role: 'peer', state: 'open', certificate: certificate(peer) }] : [],
+    });
+
+  it.each([
+    [300, 200, 'ok: valid for another 200 days'],
+    [300, undefined, 'not-checked: none could be read at the peer port of m1'],
+    [undefined, 200, 'not-checked: none could be read at the client port of m1'],
+    [undefined, 3, 'failed: The certificate of https://10.0.0.1:2380 expires in 3 days'],
+  ])('of %s and %s days: %s', (client, peer, outcome) => {
+    expect(checkOf('certificates', withTls(client, peer))).toBe(outcome);
+  });
+});
