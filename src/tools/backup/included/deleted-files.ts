@@ -26,7 +26,7 @@ export interface FilesNow {
 }
 
 /** Whether an entry has an effect just by being there, as a manifest or a drop-in has. */
-export function isReadByListing({ path }: TreeEntry): boolean {
+function isReadByListing({ path }: TreeEntry): boolean {
   return isInManifestDirectory(path) || posix.dirname(path).endsWith('.d');
 }
 

@@ -22,7 +22,9 @@ function keyRemoval({ keyFlags, files }: FinishedRestore): string[] {
     .filter((path) => isFile(path) && !/^\/(dev|proc)\//.test(path) && !isNeeded(path));
   if (paths.length === 0) return [];
   const text = 'Make sure that you have the private key elsewhere, and remove it from each node:';
-  return [step(text, [`rm ${paths.map((path) => shellWord(path.replace(/^-/, './-'))).join(' ')}`])];
+  return [
+    step(text, [`rm ${paths.map((path) => shellWord(path.replace(/^-/, './-'))).join(' ')}`]),
+  ];
 }
 
 async function backupStart(restore: FinishedRestore): Promise<string[]> {
