@@ -130,7 +130,8 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
         await this.write(report.flush() + windowLines(check));
     }
     await this.write(report.flush());
-    this.terminal.error(report.notes(limitations));
+    const notes = report.notes(limitations);
+    if (notes !== '') this.terminal.error(notes);
     // The worst finding gives the exit code: 1 for damage or doubt, then 6 if the store has refused access
     // to a file, then 3 if an encrypted backup could not be read.
     if (alarm !== undefined) throw alarm;
