@@ -18,7 +18,9 @@ export function parseConfig(path: string, bytes: Buffer): PlainValue {
   if (bytes.length > MAX_CONFIG_BYTES) throw invalid('a configuration must not exceed 1 MiB');
   const lineCounter = new LineCounter();
   const options = { lineCounter, schema: 'failsafe', merge: true };
-  const document = parseYaml(toUtf8(bytes).toString(), { ...options, logLevel: 'silent' });
+  // A carriage return alone ends a line for Go's YAML, but not for the library.
+  const text = toUtf8(bytes).toString().replace(/\r\n?/g, '\n');
+  const document = parseYaml(text, { ...options, logLevel: 'silent' });
   try {
     return plainContent(document, lineCounter);
   } catch (error) {

@@ -10,6 +10,7 @@ import { layoutIn } from '../../../src/tools/nodes/needs/layout.js';
 import { pathsIn } from '../../../src/tools/nodes/needs/named-files.js';
 import { needsOf } from '../../../src/tools/nodes/needs/node-needs.js';
 import { readinessOf } from '../../../src/tools/nodes/readiness.js';
+import { parseConfig } from '../../../src/tools/pods/config-text.js';
 import { scaled } from '../../support/scale.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { GeneratedNode, nodeShapes } from './generated-node.js';
@@ -63,4 +64,11 @@ it.each([
   ['etcd-s3-endpoint-ca', '/etc/s3/ca.crt', true],
 ])('whether %s: %s names a file that is needed', (name, value, isNeeded) => {
   expect(pathsIn([[name, value]]).some(({ use }) => use === 'input')).toBe(isNeeded);
+});
+
+it.each(['\n', '\r\n', '\r'])('a configuration may end its lines with %j', (end) => {
+  const text = ['# audit', 'audit-policy-file: /etc/audit.yaml', ''].join(end);
+  expect(parseConfig('config.yaml', Buffer.from(text))).toEqual({
+    'audit-policy-file': '/etc/audit.yaml',
+  });
 });
