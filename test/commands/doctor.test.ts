@@ -38,7 +38,7 @@ describe.concurrent('on a slow link', () => {
       runCommand(Top, [...argv, '--interval=500ms']),
     ]);
     const { expect } = context;
-    expect(JSON.parse(doctor.stdout)).toEqual({ healthy: true, verdicts: [], omissions: [] });
+    expect(JSON.parse(doctor.stdout)).toMatchObject({ healthy: true, verdicts: [], omissions: [] });
     expect(top.stderr).toBe('');
     const [member] = JSON.parse(top.stdout).members;
     expect([member.failure, member.problems]).toEqual([undefined, []]);

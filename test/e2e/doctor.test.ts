@@ -40,7 +40,13 @@ function remedy({ verdicts, exitCode }: Diagnosis, id: string): readonly string[
   return first === undefined ? [] : commandsOf(first);
 }
 
-const HEALTHY = { healthy: true, verdicts: [], omissions: [], exitCode: 0 };
+const HEALTHY = {
+  healthy: true,
+  checks: expect.arrayContaining([expect.objectContaining({ name: 'quorum', state: 'ok' })]),
+  verdicts: [],
+  omissions: [],
+  exitCode: 0,
+};
 
 /** @param key pattern of the keys; `#` is replaced by the sequence number of the put */
 async function fill(client: Client, key: string, count: number, bytes: number): Promise<void> {

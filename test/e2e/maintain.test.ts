@@ -92,8 +92,9 @@ describe('a cluster without space', () => {
     const argv = ['--endpoints', balancer.endpoint];
     const diagnosis = await runCommand(Doctor, [...argv, '-w', 'json']);
     // On a busy machine, the defragmentations of earlier tests are past incidents.
-    const { incidents: _, ...present } = JSON.parse(diagnosis.stdout);
+    const { incidents: _, checks, ...present } = JSON.parse(diagnosis.stdout);
     expect(present).toEqual({ healthy: true, verdicts: [], omissions: [] });
+    expect(checks[0]).toMatchObject({ name: 'quorum', state: 'ok' });
     const defragmented = await runCommand(MaintainDefrag, [...argv, '--min-free=0%', '--yes']);
     expect(defragmented).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('Done: ') });
     const spared = await runCommand(MaintainDefrag, [...argv, '--min-free=100%']);

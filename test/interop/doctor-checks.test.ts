@@ -1,11 +1,13 @@
 /** The check of equal data, against real members. */
 
+import { open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import Doctor from '../../src/commands/doctor.js';
 import type { Check, Verdict } from '../../src/tools/doctor/verdict.js';
 import { succeed } from '../safety/support.js';
 import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
+import { startTestProxy } from '../support/grpc-proxy.js';
 import { PATIENT_COMMAND } from '../support/patience.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
@@ -38,6 +40,26 @@ describeReleases("doctor's check of the data", ALL_RELEASES, (release) => {
     isBusy = false;
     await load;
     expect(check.state, check.detail).toBe('ok');
+  });
+
+  it('finds a value that has changed since a compaction, also beside a proxy', async () => {
+    const { members, endpoints, stop } = await startRealCluster(3, { release });
+    onTestFinished(stop);
+    await succeed(`put k GOODVALUE --endpoints=${endpoints}`);
+    const { ctl, dataDir } = members[0] as RealEtcd;
+    ctl(['compact', '--physical', '2']);
+    // The member reads the file through a shared mapping, and so sees the change at once.
+    const path = join(dataDir, 'member/snap/db');
+    const copies = (await readFile(path, 'latin1')).matchAll(/GOODVALUE/g);
+    const file = await open(path, 'r+');
+    for (const { index } of copies) await file.write('EVIL', index);
+    await file.close();
+    expect(await dataCheck(endpoints)).toMatchObject({ state: 'failed', members: ['m0'] });
+
+    const proxy = await startTestProxy(endpoints);
+    onTestFinished(() => proxy.close());
+    for (const list of [`${endpoints},${proxy.address}`, `${proxy.address},${endpoints}`])
+      expect(await dataCheck(list)).toMatchObject({ state: 'failed', members: ['m0'] });
   });
 
   it('fails a member that was restored with another bump', async () => {

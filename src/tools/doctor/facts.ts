@@ -262,7 +262,7 @@ interface PeerFacts {
 
 /**
  * The hash of a member's keys. All members are asked for the same revision, and one that has
- * compacted it gives its newest.
+ * compacted it, or has not reached it, gives its newest.
  */
 export interface HashFacts {
   readonly memberId: string;
@@ -434,6 +434,8 @@ export interface Facts {
   readonly ports?: readonly PortFacts[] | undefined;
   /** The certificate with which the doctor has connected. */
   readonly clientCertificate?: CertificateFacts | undefined;
+  /** The certificates in the file of `--cacert`. */
+  readonly authorities?: readonly CertificateFacts[] | undefined;
   /** The settings of the members for which the user has named them. */
   readonly settings?: readonly SettingsFacts[] | undefined;
   /** What the server log of each member says. Undefined if none was given. */
@@ -455,6 +457,8 @@ export interface Facts {
   readonly period?: TimeRange | undefined;
   /** Undefined if the hashes were not compared. */
   readonly hashes: readonly HashFacts[] | undefined;
+  /** Why they were not, although several voters answered. */
+  readonly hashProblem?: string | undefined;
   /**
    * The largest key ranges, in descending order. Undefined if there was no reason to look for them.
    */

@@ -50,7 +50,8 @@ it('a healthy cluster shows the evidence of each check', () => {
 
 it('a check that was not made is in the first line, and keeps the exit code', () => {
   const large = { status: { usedBytes: 510e6, databaseBytes: 510e6 } };
-  const facts = three([large, large, large], { hashes: undefined });
+  const hashProblem = 'the hashes of a large database need --compare-hashes';
+  const facts = three([large, large, large], { hashes: undefined, hashProblem });
   expect(textOf(facts)).toMatch(/^No problem found: .* Not checked: data\.\n.*--compare-hashes/s);
   expect(JSON.parse(reportJson(facts, conclude(facts)))).toMatchObject({
     healthy: true,
@@ -67,7 +68,34 @@ it('a cluster that lacks one member has a quorum, and is not healthy', () => {
     expect(checkOf(name, facts)).toMatch(/^not-checked: .*m3/);
 });
 
+it('a member that is cut off does not count for the quorum', () => {
+  const facts = three([{}, {}, { status: { leaderId: '' }, more: { readMillis: undefined } }]);
+  expect(checkOf('quorum', facts)).toBe('ok: 2 of 3 members, led by m1');
+});
+
+it('latency is not ok beside a few slow fsyncs', () => {
+  const first = {
+    etcd_disk_wal_fsync_duration_seconds_count: 15,
+    etcd_disk_wal_fsync_duration_seconds_sum: 3.3,
+  };
+  expect(checkOf('latency', three([{ first }]))).toMatch(/^not-checked: .*220 ms/);
+});
+
+it('members that advertise one load balancer are not taken for copies', () => {
+  const members = [1, 2, 3].map((each) => member(each, { clientUrls: ['http://10.0.0.9:2379'] }));
+  const facts = cluster([server(1, { more: { endpoint: '10.0.0.9:2379' } })], { members });
+  expect(conclude(facts).verdicts.map(({ id }) => id)).not.toContain('data-copied');
+});
+
 describe('the data of the members', () => {
+  it('is replaced after an alarm only if another voter has a copy', () => {
+    const alarmed = { status: { alarms: [{ memberId: 'a1', kind: 'CORRUPT' as const }] } };
+    const alone = cluster([server(1, alarmed)], { members: [member(1)] });
+    expect(checkOf('data', alone)).toMatch(/^failed/);
+    expect(textOf(alone)).not.toContain('member remove');
+    expect(textOf(three([alarmed], { hashes: undefined }))).toContain('member remove a1');
+  });
+
   it('differs if they have other revisions at one index, even without hashes', () => {
     const facts = three([at(1000), at(1000), at(1001)], { hashes: undefined });
     expect(checkOf('data', facts)).toMatch(/^failed: .* on m3$/);
@@ -151,5 +179,15 @@ describe('certificates', () => {
     [undefined, 3, 'failed: The certificate of https://10.0.0.1:2380 expires in 3 days'],
   ])('of %s and %s days: %s', (client, peer, outcome) => {
     expect(checkOf('certificates', withTls(client, peer))).toBe(outcome);
+  });
+
+  it.each([
+    [[3], "failed: The authority of the members' certificates expires in 3 days"],
+    [[40], 'ok: valid for another 40 days'],
+    [[3, 3650], 'ok: valid for another 200 days'],
+  ])('of authorities with %j days: %s', (days, outcome) => {
+    const own = days.map((each) => ({ ...certificate(each), subject: 'CN=b' }));
+    const authorities = [{ ...certificate(1), subject: 'CN=unused' }, ...own];
+    expect(checkOf('certificates', { ...withTls(300, 200), authorities })).toBe(outcome);
   });
 });

@@ -6,6 +6,7 @@
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { errorText } from '../../../client/errors.js';
 import { isUnanswered } from '../../../client/unanswered.js';
+import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { Facts, MemberFacts, ServerFacts } from '../facts.js';
 import { isLeaderless } from '../member-state.js';
 import { hasTooManyWatches, mayReadMore } from '../rules/clients.js';
@@ -32,7 +33,8 @@ const MAX_FURTHER_SAMPLES = 2;
 /** This much traffic to clients between two samples may be a part of large reads. */
 const NOTABLE_SENT_BYTES = 8 * 1024 * 1024;
 
-interface ExaminedCluster extends Pick<Facts, 'servers' | 'members' | 'clusterId' | 'hashes'> {
+interface ExaminedCluster
+  extends Pick<Facts, 'servers' | 'members' | 'clusterId' | 'hashes' | 'hashProblem'> {
   /** The servers with their open clients, for further requests. */
   readonly examined: readonly ExaminedServer[];
 }
@@ -63,7 +65,8 @@ export async function examineCluster(
   const readMillis = await Promise.all(
     voters.map((server) => tryReading(server, access, omissions)),
   );
-  const { positions, hashes } = await compareKeys(voters, access, omissions);
+  const caughtUp = voters.filter((_, at) => readMillis[at] !== undefined);
+  const { positions, ...compared } = await compareKeys(voters, caughtUp, access, omissions);
   await Promise.all([observeRefusals(answering), window]);
   await Promise.all(answering.map((server) => server.sample()));
   const seemsSlow =
@@ -90,7 +93,7 @@ export async function examineCluster(
     }),
     members,
     clusterId,
-    hashes,
+    ...compared,
   };
 }
 
@@ -222,7 +225,9 @@ async function tryReading(
     await client.kv.range({ key: 'health', countOnly: true }, callOptions());
     return nodeClock.monotonicMillis() - started;
   } catch (error) {
-    // A refusal, such as a missing permission, is no sign of trouble, but measures nothing.
+    // A member checks the permission only after the leader has confirmed the read.
+    if (isEtcdError(error, 'PermissionDenied')) return nodeClock.monotonicMillis() - started;
+    // Any other refusal is no sign of trouble, but measures nothing.
     if (isUnanswered(error)) omissions.addError(`a linearizable read at ${endpoint}`, error);
     return undefined;
   }

@@ -84,7 +84,7 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     peers: ports.flatMap(({ role, url, certificate }) =>
       role === 'peer' && certificate ? { endpoint: url, certificate } : [],
     ),
-    clientCertificate: clientCertificateOf(access),
+    ...ownCertificates(access),
     ...(settings.length > 0 && { settings }),
     logs,
     logIntake: options.logIntake,
@@ -152,10 +152,15 @@ function withoutFailedGuesses(
   });
 }
 
-function clientCertificateOf({ tls }: ClusterAccess): Facts['clientCertificate'] {
-  const { cert } = currentTls(tls ?? {});
-  const [own] = cert === undefined ? [] : parseCertificates(Buffer.from(cert));
-  return own && certificateFacts(own, nodeClock.wallMillis());
+function ownCertificates({ tls }: ClusterAccess): Pick<Facts, 'clientCertificate' | 'authorities'> {
+  const { cert, cacert, ca = cacert } = currentTls(tls ?? {});
+  const factsIn = (pem: string | Buffer | undefined) =>
+    pem === undefined
+      ? undefined
+      : parseCertificates(Buffer.from(pem)).map((each) =>
+          certificateFacts(each, nodeClock.wallMillis()),
+        );
+  return { clientCertificate: factsIn(cert)?.[0], authorities: factsIn(ca) };
 }
 
 /**

@@ -86,9 +86,15 @@ export async function findMembers(search: Search): Promise<FoundCluster> {
   const members = chosen?.members ?? known;
   survey.askPeers(members);
   // Prefer a member's advertised URL. An address that no member advertises may belong to a load
-  // balancer, which forwards to a different member each time.
+  // balancer or a proxy, which forwards to a different member each time.
   const reachedAtOwnUrl = others.flatMap(({ status }) => status?.memberId ?? []);
-  const kept = named.filter(({ status }) => !reachedAtOwnUrl.includes(status?.memberId ?? ''));
+  const reachedDirectly = named.flatMap(({ status, isProxy }) =>
+    isProxy ? [] : (status?.memberId ?? []),
+  );
+  const kept = named.filter(({ status, isProxy }) => {
+    const id = status?.memberId ?? '';
+    return !reachedAtOwnUrl.includes(id) && !(isProxy && reachedDirectly.includes(id));
+  });
   return {
     named,
     examined: [...kept, ...others],

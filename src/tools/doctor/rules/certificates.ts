@@ -73,28 +73,64 @@ const expiredAuthorities: Rule = forEachSubject(({ name, settings }) => {
     id: 'certificate-expired',
     title: `The authority that ${name} trusts, in ${path}, has expired, so it refuses all certificates`,
     evidence: certificates.flatMap(certificateTexts),
-    next: [
-      {
-        text: 'Renew the authority with its old key, which keeps the certificates that it has issued valid',
-        command: `${commandLine(['openssl', 'x509', '-in', path])} -signkey CA_KEY -days 3650 -out renewed.crt`,
-      },
-      { text: 'Put renewed.crt in its place on all members and clients, and restart the members' },
-    ],
+    next: authorityRenewal(path),
   }));
 });
+
+function authorityRenewal(path: string): Step[] {
+  return [
+    {
+      text: 'Renew the authority with its old key, which keeps the certificates that it has issued valid',
+      command: `${commandLine(['openssl', 'x509', '-in', path])} -signkey CA_KEY -days 3650 -out renewed.crt`,
+    },
+    { text: 'Put renewed.crt in its place on all members and clients, and restart the members' },
+  ];
+}
 
 function certificateTexts({ subject, issuer, notAfter }: CertificateFacts): string[] {
   return [`valid until ${notAfter}`, `issued for ${subject} by ${issuer}`];
 }
 
-/** Reports certificates that expire within {@link WARNING_DAYS} days. */
-export const expiringCertificates: Rule = (facts) =>
-  usedCertificates(facts).flatMap((used) => {
-    const { daysLeft } = used.certificate;
-    if (daysLeft < 0 || daysLeft >= WARNING_DAYS) return [];
-    const title = `The certificate of ${listText(used.endpoints)} expires in ${counted(daysLeft, 'day')}`;
-    return verdict('certificate-expires', title, used);
-  });
+/** Reports certificates and their authorities that expire within {@link WARNING_DAYS} days. */
+export const expiringCertificates: Rule = (facts) => {
+  const expiresSoon = ({ daysLeft }: CertificateFacts) => daysLeft >= 0 && daysLeft < WARNING_DAYS;
+  const inDays = ({ daysLeft }: CertificateFacts) => `expires in ${counted(daysLeft, 'day')}`;
+  return [
+    ...usedCertificates(facts)
+      .filter(({ certificate }) => expiresSoon(certificate))
+      .flatMap((used) => {
+        const title = `The certificate of ${listText(used.endpoints)} ${inDays(used.certificate)}`;
+        return verdict('certificate-expires', title, used);
+      }),
+    ...knownAuthorities(facts)
+      .filter(expiresSoon)
+      .map((authority) => ({
+        id: 'certificate-expires' as const,
+        title: `The authority of the members' certificates ${inDays(authority)}`,
+        evidence: certificateTexts(authority),
+        next: authorityRenewal('ca.crt'),
+      })),
+  ];
+};
+
+/**
+ * Returns the issuers of the members' certificates that `--cacert` or the settings have. During a
+ * renewal there are two with one name, and the later one counts.
+ */
+export function knownAuthorities(facts: Facts): CertificateFacts[] {
+  const ofSettings = (facts.settings ?? [])
+    .flatMap(({ files = [] }) => files.filter(({ setting }) => setting.endsWith('ca-file')))
+    .flatMap(({ certificates = [] }) => certificates);
+  const known = [...(facts.authorities ?? []), ...ofSettings].sort(
+    (a, b) => b.daysLeft - a.daysLeft,
+  );
+  const issued = usedCertificates(facts)
+    .map(({ certificate }) => certificate)
+    .filter(({ issuer, subject }) => issuer !== subject);
+  return [...new Set(issued.map(({ issuer }) => issuer))].flatMap(
+    (issuer) => known.find(({ subject }) => subject === issuer) ?? [],
+  );
+}
 
 interface UsedCertificate {
   readonly certificate: CertificateFacts;

@@ -282,6 +282,8 @@ export const copiedDirectory: SubjectRule = (subject, facts) => {
     ({ id }) => id !== member.id && id === (impostor?.memberId ?? storedId),
   );
   if (original === undefined) return [];
+  // Members may all advertise the address of one load balancer.
+  if (impostor !== undefined && shareAddress(original.clientUrls, [impostor.endpoint])) return [];
   const usable = { ...facts, servers: facts.servers.filter((server) => server !== impostor) };
   return [
     {

@@ -7,7 +7,7 @@ import { counted } from '../../../base/counted.js';
 import { listText } from '../../../base/list-text.js';
 import type { VerdictId } from '../catalogue/catalogue.js';
 import type { Facts, MemberFacts, ServerFacts } from '../facts.js';
-import { areAllEqual, MAX_HASHED_BYTES } from '../key-comparison.js';
+import { areAllEqual } from '../key-comparison.js';
 import { lackOfLeader } from '../log-state.js';
 import { answering, isDown, isLeaderless, isSilent, nameOf } from '../member-state.js';
 import { SIGNALS } from '../series/signals.js';
@@ -17,6 +17,7 @@ import { formerlySlowSeconds, isSlowNow } from '../slowness/evidence/symptoms.js
 import { tracksOf } from '../slowness/evidence/tracks.js';
 import { shareAddress } from '../urls.js';
 import type { Check, Conclusion, Verdict } from '../verdict.js';
+import { knownAuthorities } from './certificates.js';
 import { largeReads } from './clients.js';
 import { diagnose } from './diagnose.js';
 import { FULL_SHARE, spaces } from './space.js';
@@ -123,8 +124,10 @@ function quorum(facts: Facts): Outcome {
   const leaderId = servers.find(({ readMillis }) => readMillis !== undefined)?.status?.leaderId;
   const leader = voters.find(({ id }) => id === leaderId);
   if (leader === undefined) return notChecked('no linearizable read succeeded');
-  const running = voters.filter((voter) => !isDown(facts, voter)).length;
-  const count = 2 * running > voters.length ? running : 'a majority';
+  const answerOf = ({ id }: MemberFacts) => servers.find(({ memberId }) => memberId === id);
+  const led = voters.filter((voter) => answerOf(voter)?.status?.leaderId === leader.id).length;
+  const isKnown = voters.every((voter) => answerOf(voter) ?? isDown(facts, voter));
+  const count = isKnown && 2 * led > voters.length ? led : 'a majority';
   return ok(`${count} of ${counted(voters.length, 'member')}, led by ${nameOf(leader)}`);
 }
 
@@ -149,22 +152,19 @@ function lackOfQuorum(facts: Facts, verdicts: readonly Verdict[]): string | unde
 function equalData(facts: Facts): Outcome {
   const { hashes } = facts;
   const voters = votersOf(facts);
-  if (voters.length === 1) return { state: 'not-applicable', detail: 'there is only one voter' };
-  if (hashes === undefined) {
-    const isLarge = answering(facts).some(
-      ({ status }) => (status?.usedBytes ?? 0) > MAX_HASHED_BYTES,
-    );
-    const reason = isLarge
-      ? 'the hashes of a large database need --compare-hashes'
-      : 'the members gave no hashes';
-    return unlessAllAnswer(facts) ?? notChecked(reason);
-  }
+  const hasLearner = voters.length < facts.members.length;
+  const learners = hasLearner ? '; learners give no hash' : '';
+  if (voters.length === 1)
+    return { state: 'not-applicable', detail: `there is only one voter${learners}` };
+  if (hashes === undefined)
+    return unlessAllAnswer(facts) ?? notChecked(facts.hashProblem ?? 'the members gave no hashes');
   const lacking = votersWithout(facts, ({ memberId }) =>
     hashes.some((hash) => hash.memberId === memberId),
   );
-  if (lacking !== '') return notChecked(`there is no hash of ${lacking}`);
+  if (lacking !== '') return unlessAllAnswer(facts) ?? notChecked(`there is no hash of ${lacking}`);
   const number = (value = 0): string => valueText(Math.max(value, 0), 'number');
-  if (areAllEqual(hashes)) return ok(`equal hashes at revision ${number(hashes[0]?.revision)}`);
+  if (areAllEqual(hashes))
+    return ok(`equal hashes at revision ${number(hashes[0]?.revision)}${learners}`);
   const histories = voters.flatMap((voter) =>
     hashes
       .filter(({ memberId }) => memberId === voter.id)
@@ -203,7 +203,10 @@ function latency(facts: Facts): Outcome {
     .map(({ totals }) => (totals ? SIGNALS.fsync.valueIn(totals) : Number.NaN))
     .filter(Number.isFinite);
   if (fsyncs.length === 0) return ok(`reads ${reads}, no WAL fsync so far`);
-  return ok(`reads ${reads}, WAL fsyncs ${valueText(Math.max(...fsyncs), 'seconds')}`);
+  const fsync = valueText(Math.max(...fsyncs), 'seconds');
+  if (1000 * Math.max(...fsyncs) >= SLOW_MILLIS)
+    return notChecked(`WAL fsyncs have taken ${fsync} on average, but are not seen to be slow now`);
+  return ok(`reads ${reads}, WAL fsyncs ${fsync}`);
 }
 
 function space(facts: Facts): Outcome {
@@ -254,5 +257,8 @@ function certificates(facts: Facts): Outcome {
   // Only a member that has a leader shows that the others accept its certificate.
   const isolated = votersWithout(facts, ({ status }) => status?.leaderId);
   if (isolated !== '') return notChecked(`${isolated} is not seen to serve with its own`);
-  return ok(`valid for another ${counted(Math.min(...days), 'day')}`);
+  const ofAuthorities = knownAuthorities(facts).map(({ daysLeft }) => daysLeft);
+  const least = Math.min(...days, ...ofAuthorities);
+  if (least < 0) return notChecked('a copy of their authority has expired');
+  return ok(`valid for another ${counted(least, 'day')}`);
 }

@@ -25,8 +25,10 @@ export const differentKeys: Rule = (facts) => {
   const { hashes = [] } = facts;
   const alarms = answering(facts).flatMap(({ status }) => status?.alarms ?? []);
   const hasAlarm = alarms.some(({ kind }) => kind === 'CORRUPT');
-  // The alarm names the member, unless the leader could not tell which one is wrong.
-  const accused = facts.members.flatMap(({ id }) =>
+  // The alarm names the member, unless the leader could not tell which one is wrong. The only
+  // voter has the only copy, and cannot be replaced.
+  const voters = facts.members.filter(({ isLearner }) => !isLearner);
+  const accused = (voters.length > 1 ? voters : []).flatMap(({ id }) =>
     alarms.some(({ kind, memberId }) => kind === 'CORRUPT' && memberId === id) ? id : [],
   );
   const positions = answering(facts).flatMap(({ memberId, position }) =>
