@@ -1,6 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import {
+  chmodSync,
   copyFileSync,
   existsSync,
   readFileSync,
@@ -324,6 +325,28 @@ describe.skipIf(IS_WINDOWS)('the services of a node', () => {
     expect(stdout).toMatch(
       /daemon-reload\n.*restart kubelet\n.* rm \S+key\.txt\n[^\n]*\n +systemctl enable --now hourly\.timer\n$/s,
     );
+  });
+
+  // Only root can give files away.
+  it.skipIf(process.getuid?.() !== 0)("can write etcd's data after the printed steps", async () => {
+    const { root, node, backUpNode, restore } = await controlPlane();
+    const data = `${node.data}/default`;
+    rmSync(join(node.manifests, 'etcd.yaml'));
+    node.addFlags('--etcd-servers=http://127.0.0.1:1');
+    put(
+      node.path('etc/systemd/system/etcd.service'),
+      `[Service]\nUser=nobody\nExecStart=/usr/bin/etcd --data-dir=${data} --listen-client-urls=http://127.0.0.1:1`,
+    );
+    await backUpNode();
+    node.lose();
+    chmodSync(root, 0o755);
+    const { stdout, stderr } = await restore(`${node.flag} --with-files`);
+    const steps = stdout.match(/(?<=^ +)ch(own|mod) .*/gm) ?? [];
+    const canWrite = steps.map((command) => {
+      execFileSync('sh', ['-c', command]);
+      return spawnSync('test', ['-w', `${data}/member/snap/db`], { uid: 65_534 }).status === 0;
+    });
+    expect(canWrite, stdout + stderr).toEqual([false, true]);
   });
 
   it('lack a backup, so the last step makes one for the same key', async () => {
