@@ -1,4 +1,4 @@
-/** The check of equal data, against real members. */
+/** The checks of quorum and equal data, against real members. */
 
 import { open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,17 +14,20 @@ import { type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 
+async function reportOf(...flags: string[]): Promise<{ checks: Check[]; verdicts: Verdict[] }> {
+  const argv = [...flags, PATIENT_COMMAND, '-w=json'];
+  return JSON.parse((await runCommand(Doctor, argv, { program: 'etcdkit' })).stdout);
+}
+
 async function dataCheck(endpoints: string) {
-  const argv = [`--endpoints=${endpoints}`, PATIENT_COMMAND, '-w=json'];
-  const { stdout } = await runCommand(Doctor, argv, { program: 'etcdkit' });
-  const { checks, verdicts }: { checks: Check[]; verdicts: Verdict[] } = JSON.parse(stdout);
+  const { checks, verdicts } = await reportOf(`--endpoints=${endpoints}`);
   return { ...checks[1], members: verdicts.find(({ id }) => id === 'keys-differ')?.members };
 }
 
-describeReleases("doctor's check of the data", ALL_RELEASES, (release) => {
+describeReleases("doctor's checks", ALL_RELEASES, (release) => {
   const flags = ['--unsafe-no-fsync'];
 
-  it('passes members that are idle after a compaction, or busy', async () => {
+  it('pass members that are idle after a compaction, or busy', async () => {
     const { members, endpoints, stop } = await startRealCluster(3, { release, flags });
     onTestFinished(stop);
     await succeed(`put a 1 --endpoints=${endpoints}`);
@@ -42,7 +45,7 @@ describeReleases("doctor's check of the data", ALL_RELEASES, (release) => {
     expect(check.state, check.detail).toBe('ok');
   });
 
-  it('finds a value that has changed since a compaction, also beside a proxy', async () => {
+  it('find a value that has changed since a compaction, also beside a proxy', async () => {
     const { members, endpoints, stop } = await startRealCluster(3, { release });
     onTestFinished(stop);
     await succeed(`put k GOODVALUE --endpoints=${endpoints}`);
@@ -62,7 +65,17 @@ describeReleases("doctor's check of the data", ALL_RELEASES, (release) => {
       expect(await dataCheck(list)).toMatchObject({ state: 'failed', members: ['m0'] });
   });
 
-  it('fails a member that was restored with another bump', async () => {
+  it('see a quorum for a user who may not read the probed key', async () => {
+    const etcd = await startRealEtcd({ release, flags });
+    onTestFinished(() => etcd.stop());
+    for (const command of ['user add root:r', 'user grant-role root root', 'user add app:a'])
+      etcd.ctl(command.split(' '));
+    etcd.ctl(['auth', 'enable']);
+    const { checks } = await reportOf(`--endpoints=${etcd.endpoint}`, '--user=app:a');
+    expect(checks[0]).toMatchObject({ name: 'quorum', state: 'ok' });
+  });
+
+  it('fail a member that was restored with another bump', async () => {
     const directory = await tempDir();
     const old = await startRealCluster(3, { release, flags });
     onTestFinished(old.stop);

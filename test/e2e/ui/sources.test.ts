@@ -251,11 +251,12 @@ it('shows the findings of a cluster that has lost its quorum', async () => {
   for (const member of others) await member.kill();
   await expect.poll(() => cluster.leader).toBeUndefined();
   const ui = await uiForTest(survivor?.endpoint ?? '', '--command-timeout=10s');
-  const [overview, { members, findings }] = await Promise.all([
+  const [overview, { members, findings, checks }] = await Promise.all([
     ui.ask('overview'),
     ui.ask('health'),
   ]);
   expect(overview.failure).toBeDefined();
   expect(members.map(({ state }) => state).sort()).toEqual(['down', 'down', 'has no leader']);
   expect(findings[0]?.title).toMatch(/quorum|leader|majority/i);
+  expect(checks?.[0]).toMatchObject({ name: 'quorum', state: 'failed' });
 });
