@@ -1,26 +1,39 @@
-/** The checks of quorum and equal data, against real members. */
+/** The doctor's checks, against real members. */
 
-import { open, readFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { X509Certificate } from 'node:crypto';
+import { open, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { Client } from '../../src/client/client.js';
 import Doctor from '../../src/commands/doctor.js';
+import { pemText } from '../../src/protocol/tls/x509/pem.js';
 import type { Check, Verdict } from '../../src/tools/doctor/verdict.js';
 import { succeed } from '../safety/support.js';
+import { TestAuthority } from '../support/certificates.js';
 import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
 import { startTestProxy } from '../support/grpc-proxy.js';
+import { freePort } from '../support/loopback.js';
 import { PATIENT_COMMAND } from '../support/patience.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
+import { REAL_ENVIRONMENT } from '../support/real-programs.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 
-async function reportOf(...flags: string[]): Promise<{ checks: Check[]; verdicts: Verdict[] }> {
+interface Report {
+  checks: Check[];
+  verdicts: Verdict[];
+  omissions: string[];
+}
+
+async function reportOf(...flags: string[]): Promise<Report> {
   const argv = [...flags, PATIENT_COMMAND, '-w=json'];
   return JSON.parse((await runCommand(Doctor, argv, { program: 'etcdkit' })).stdout);
 }
 
-async function dataCheck(endpoints: string) {
-  const { checks, verdicts } = await reportOf(`--endpoints=${endpoints}`);
+async function dataCheck(endpoints: string, ...flags: string[]) {
+  const { checks, verdicts } = await reportOf(`--endpoints=${endpoints}`, ...flags);
   return { ...checks[1], members: verdicts.find(({ id }) => id === 'keys-differ')?.members };
 }
 
@@ -65,6 +78,52 @@ describeReleases("doctor's checks", ALL_RELEASES, (release) => {
       expect(await dataCheck(list)).toMatchObject({ state: 'failed', members: ['m0'] });
   });
 
+  it('warn of an authority that expires, until it is renewed as advised', async () => {
+    const directory = await tempDir();
+    const authority = new TestAuthority(directory);
+    const { certFile, keyFile } = authority.issue('member', { endsInMillis: 100 * 86_400_000 });
+    const ports = { client: await freePort(), peer: await freePort() };
+    const url = `https://127.0.0.1:${await freePort()}`;
+    const tls = [
+      `--listen-client-urls=http://127.0.0.1:${ports.client},${url}`,
+      `--advertise-client-urls=${url}`,
+      `--cert-file=${certFile}`,
+      `--key-file=${keyFile}`,
+    ];
+    const etcd = await startRealEtcd({ release, ports, flags: [...flags, ...tls] });
+    onTestFinished(() => etcd.stop());
+    const { checks, verdicts } = await reportOf(
+      `--endpoints=${url}`,
+      `--cacert=${authority.caFile}`,
+    );
+    expect(checks[4]).toMatchObject({
+      state: 'failed',
+      detail: expect.stringMatching(/authority/),
+    });
+
+    // Another authority with a damaged key must not stop the examination.
+    const own = await readFile(authority.caFile, 'utf8');
+    const other = await readFile(new TestAuthority(directory, 'other').caFile);
+    const { raw, publicKey } = new X509Certificate(other);
+    const key = publicKey.export({ type: 'spki', format: 'der' });
+    const end = raw.indexOf(key) + key.length;
+    const damaged = Buffer.from(raw).fill(0, end - 8, end);
+    await writeFile(join(directory, 'bundle.pem'), own + pemText('CERTIFICATE', damaged));
+    expect(await reportOf(`--endpoints=${url}`, `--cacert=${directory}/bundle.pem`)).toMatchObject({
+      verdicts: [{ id: 'certificate-expires' }],
+      omissions: [expect.stringContaining('certificate 2 of --cacert')],
+    });
+
+    await writeFile(join(directory, 'ca.key'), authority.keyText);
+    const { command = '' } = verdicts.find(({ id }) => id === 'certificate-expires')?.next[0] ?? {};
+    const renewal = command.replace('CA_CERT', 'ca.pem').replace('CA_KEY', 'ca.key');
+    execFileSync('sh', ['-c', renewal], { cwd: directory, stdio: 'pipe' });
+    const cacert = `--cacert=${directory}/renewed.crt`;
+    expect((await reportOf(`--endpoints=${url}`, cacert)).checks[4]?.state).toBe('ok');
+    const health = [`--endpoints=${url}`, cacert, 'endpoint', 'health'];
+    execFileSync(release.etcdctl, health, { env: REAL_ENVIRONMENT, stdio: 'pipe' });
+  });
+
   it('see a quorum for a user who may not read the probed key', async () => {
     const etcd = await startRealEtcd({ release, flags });
     onTestFinished(() => etcd.stop());
@@ -99,5 +158,27 @@ describeReleases("doctor's checks", ALL_RELEASES, (release) => {
       }),
     );
     expect(await dataCheck(old.endpoints)).toMatchObject({ state: 'failed', members: ['m2'] });
+  });
+});
+
+describeReleases("doctor's check of a large database", ['main'], (release) => {
+  it('compares the hashes only with the flag that it names', async () => {
+    const flags = ['--unsafe-no-fsync'];
+    const { endpoints, stop } = await startRealCluster(2, { release, flags });
+    const client = new Client({ endpoints: endpoints.split(',') });
+    onTestFinished(() => {
+      client.close();
+      return stop();
+    });
+    const value = Buffer.alloc(1 << 20);
+    for (let at = 0; at < 280; at++) await client.kv.put({ key: `/large/${at}`, value });
+
+    const { state, detail = '' } = await dataCheck(endpoints);
+    expect([state, detail]).toEqual(['not-checked', expect.stringContaining('large database')]);
+    const named = detail.match(/--[a-z-]+/g) ?? [];
+    expect(await dataCheck(endpoints, ...named)).toMatchObject({
+      state: 'ok',
+      detail: 'equal hashes at revision 281',
+    });
   });
 });

@@ -28,7 +28,7 @@ export function healthOfFacts(facts: Facts): Health {
   const incidents = incidentsForPage(facts, findings);
   const { remarks } = summaryOf(facts, findings, 0);
   const isWell = isHealthy && incidents.length === 0;
-  const areOver = findings.length === 0 && incidents.every(({ state }) => state === 'over');
+  const areOver = isHealthy && incidents.every(({ state }) => state === 'over');
   const pastOnly = areOver ? ['The incidents below are over.'] : [];
   return {
     incidents,

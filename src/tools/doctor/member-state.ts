@@ -12,6 +12,10 @@ export function nameOf({ name, id }: Pick<MemberFacts, 'name' | 'id'>): string {
   return name === '' ? id : name;
 }
 
+export function votersOf({ members }: Facts): readonly MemberFacts[] {
+  return members.filter(({ isLearner }) => !isLearner);
+}
+
 /**
  * Whether a server that does not answer may still be running: its port is open, or packets to it
  * are dropped.

@@ -58,7 +58,8 @@ export function reportText(
     !verdicts.some(({ evidence }) => evidence.includes(text));
   const skipped = facts.logIntake?.skippedFiles ?? 0;
   const table = listsChecks && answering(facts).length > 0 ? checks.map(checkLine) : [];
-  const isCalm = verdicts.length === 0 && !incidents?.headline;
+  const hasFailed = checks.some(({ state }) => state === 'failed');
+  const isCalm = verdicts.length === 0 && !hasFailed && !incidents?.headline;
   const findings: Line[] = [
     ...verdicts.flatMap((verdict, at) => [
       ...verdictLines(verdict, at + 1, 'red', incidents?.tables.get(verdict)),

@@ -4,6 +4,7 @@ import type { CertificateFacts } from '../../../src/protocol/tls/certificate-fac
 import type { Facts } from '../../../src/tools/doctor/facts.js';
 import { positionsConflict } from '../../../src/tools/doctor/key-comparison.js';
 import { reportJson, reportText } from '../../../src/tools/doctor/report.js';
+import { knownAuthorities } from '../../../src/tools/doctor/rules/certificates.js';
 import { conclude } from '../../../src/tools/doctor/rules/conclude.js';
 import { SEED } from '../../support/scale.js';
 import { cluster, member, type ServerOptions, server, silentServer } from './facts.js';
@@ -59,6 +60,11 @@ it('a check that was not made is in the first line, and keeps the exit code', ()
   });
 });
 
+it('a failed check is never below "No problem found"', () => {
+  const checks = [{ name: 'space', state: 'failed', detail: 'an alarm is active' }] as const;
+  expect(reportText(three(), [], undefined, { checks })).toMatch(/^Checks:\n +failed +space/);
+});
+
 it('a cluster that lacks one member has a quorum, and is not healthy', () => {
   const { servers } = three();
   const facts = cluster([...servers.slice(0, 2), silentServer(3)], { hashes: [hash(1), hash(2)] });
@@ -94,6 +100,19 @@ describe('the data of the members', () => {
     expect(checkOf('data', alone)).toMatch(/^failed/);
     expect(textOf(alone)).not.toContain('member remove');
     expect(textOf(three([alarmed], { hashes: undefined }))).toContain('member remove a1');
+  });
+
+  it('stays in doubt on a member that the alarm names, until its own hash is equal', () => {
+    const alarmed = { status: { alarms: [{ memberId: 'a3', kind: 'CORRUPT' as const }] } };
+    expect(checkOf('data', three([alarmed], { hashes: [hash(1), hash(2)] }))).toMatch(/ on m3$/);
+    expect(textOf(three([alarmed]))).not.toContain('member remove');
+  });
+
+  it('is not known to be right on two of five voters', () => {
+    const hashes = [hash(1), hash(2), hash(3, { hash: 8 })];
+    const members = [1, 2, 3, 4, 5].map((each) => member(each));
+    expect(textOf(three([], { hashes, members }))).toContain('not confirmed: which side is right');
+    expect(textOf(three([], { hashes }))).not.toContain('not confirmed');
   });
 
   it('differs if they have other revisions at one index, even without hashes', () => {
@@ -189,5 +208,13 @@ describe('certificates', () => {
     const own = days.map((each) => ({ ...certificate(each), subject: 'CN=b' }));
     const authorities = [{ ...certificate(1), subject: 'CN=unused' }, ...own];
     expect(checkOf('certificates', { ...withTls(300, 200), authorities })).toBe(outcome);
+  });
+
+  it("are judged by a member's old authority, although the doctor has the renewed one", () => {
+    const authority = (days: number) => [{ ...certificate(days), subject: 'CN=b' }];
+    const files = [{ setting: 'trusted-ca-file', certificates: authority(3) }];
+    const settings = [{ settings: [], files }];
+    const facts = { ...withTls(300, 200), authorities: authority(3650), settings };
+    expect(knownAuthorities(facts as unknown as Facts)).toEqual(authority(3));
   });
 });

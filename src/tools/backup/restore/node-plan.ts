@@ -1,7 +1,7 @@
 import { basename, dirname, resolve } from 'node:path';
 import type { FileTree } from '../../../base/platform/files/file-tree.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import { isPresent } from '../../../base/platform/files/path-kinds.js';
+import { missingDirectories } from '../../../base/platform/files/paths.js';
 import { TreeReader } from '../../../base/platform/files/read-tree.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
@@ -101,7 +101,10 @@ export async function planNode(
     const hasService =
       member.unit !== undefined &&
       manifestsIn(request.thisNode, member.manifest).some(request.thisNode.isFile);
-    const newParents = [member.directory, member.walDirectory].flatMap(missingParents);
+    const newParents = [
+      ...(await missingDirectories(nodeFs, dirname(member.directory))),
+      ...(await missingDirectories(nodeFs, dirname(member.walDirectory))),
+    ];
     pod = { member, destination, newParents, isLocal: localMember !== undefined || hasService };
   } else if (staticPods !== undefined) {
     reportNoManifest(request, started);
@@ -231,9 +234,4 @@ async function memberStartedBy({ tree }: FilesOfNode): Promise<PodMember | undef
 export function staticPodFlag({ manifest }: PodMember): string {
   const path = basename(manifest) === 'etcd.yaml' ? dirname(manifest) : manifest;
   return path === KUBEADM_MANIFESTS ? '--kubeadm' : `--static-pod=${shellWord(path)}`;
-}
-
-function missingParents(path: string): string[] {
-  const parent = dirname(path);
-  return isPresent(parent) ? [] : [...missingParents(parent), parent];
 }

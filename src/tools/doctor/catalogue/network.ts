@@ -9,7 +9,7 @@ export const NETWORK_VERDICTS = {
   },
   'certificate-expires': {
     severity: 'warning',
-    summary: 'A certificate expires within 30 days',
+    summary: 'A certificate or its authority expires within 30 days',
     remedy: 'renews the certificate',
   },
   'certificate-refused': {

@@ -1,7 +1,7 @@
 /** Asks the members for what shows whether they have the same keys. */
 
 import { humanizeBytes } from '../../../base/go-format.js';
-import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { sleep } from '../../../base/platform/time/real-timers.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
@@ -56,12 +56,12 @@ export async function compareKeys(
       omissions.add(
         `hashes of the keys: etcd blocks writes while it hashes ${humanizeBytes(bytes)}; to accept that, add --compare-hashes`,
       );
-      const hashProblem = 'the hashes of a large database need --compare-hashes';
+      const hashProblem = 'the hashes of a large database need `doctor --compare-hashes`';
       return { positions, hashes: undefined, hashProblem };
     }
     const hashes = await readHashes(voters, caughtUp);
     if (areAllEqual(hashes)) return { positions, hashes };
-    await new Promise<void>((resolve) => nodeClock.setTimer(RETRY_MILLIS, resolve));
+    await sleep(RETRY_MILLIS);
     return { positions, hashes: await readHashes(voters, caughtUp) };
   } catch (error) {
     omissions.addError('hashes of the keys', error);

@@ -4,6 +4,7 @@
  */
 
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { sleep } from '../../../base/platform/time/real-timers.js';
 import { errorText } from '../../../client/errors.js';
 import { isUnanswered } from '../../../client/unanswered.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
@@ -240,8 +241,4 @@ function factsSoFar(server: ExaminedServer): ServerFacts {
 /** Keeps one endpoint per member. If several endpoints lead to the same member, the last wins. */
 function distinct(servers: readonly ExaminedServer[]): readonly ExaminedServer[] {
   return [...new Map(servers.map((server) => [server.status?.memberId, server])).values()];
-}
-
-function sleep(millis: number): Promise<void> {
-  return new Promise((resolve) => nodeClock.setTimer(millis, resolve));
 }

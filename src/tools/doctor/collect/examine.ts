@@ -13,6 +13,7 @@ import { isUnanswered } from '../../../client/unanswered.js';
 import { RpcError } from '../../../protocol/proto/errors.js';
 import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import { parseCertificates } from '../../../protocol/tls/key-pair.js';
+import { pemBlocks } from '../../../protocol/tls/x509/pem.js';
 import type { AtRestConfig } from '../../nodes/at-rest-keys.js';
 import { ClusterSource } from '../../sources/cluster-source.js';
 import type { DirectoryFacts, Facts, PortFacts, ServerFacts } from '../facts.js';
@@ -84,7 +85,8 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     peers: ports.flatMap(({ role, url, certificate }) =>
       role === 'peer' && certificate ? { endpoint: url, certificate } : [],
     ),
-    ...ownCertificates(access),
+    clientCertificate: clientCertificateOf(access),
+    authorities: authoritiesOf(access, omissions),
     ...(settings.length > 0 && { settings }),
     logs,
     logIntake: options.logIntake,
@@ -152,15 +154,24 @@ function withoutFailedGuesses(
   });
 }
 
-function ownCertificates({ tls }: ClusterAccess): Pick<Facts, 'clientCertificate' | 'authorities'> {
-  const { cert, cacert, ca = cacert } = currentTls(tls ?? {});
-  const factsIn = (pem: string | Buffer | undefined) =>
-    pem === undefined
-      ? undefined
-      : parseCertificates(Buffer.from(pem)).map((each) =>
-          certificateFacts(each, nodeClock.wallMillis()),
-        );
-  return { clientCertificate: factsIn(cert)?.[0], authorities: factsIn(ca) };
+function clientCertificateOf({ tls }: ClusterAccess): Facts['clientCertificate'] {
+  const { cert } = currentTls(tls ?? {});
+  const [own] = cert === undefined ? [] : parseCertificates(Buffer.from(cert));
+  return own && certificateFacts(own, nodeClock.wallMillis());
+}
+
+/** The client accepts a file with a damaged certificate, as long as it does not need that one. */
+function authoritiesOf({ tls }: ClusterAccess, omissions: Omissions): Facts['authorities'] {
+  const { ca } = currentTls(tls ?? {});
+  if (ca === undefined) return undefined;
+  return pemBlocks(Buffer.from(ca)).flatMap(({ bytes }, at) => {
+    try {
+      return parseCertificates(bytes).map((each) => certificateFacts(each, nodeClock.wallMillis()));
+    } catch (error) {
+      omissions.addError(`certificate ${at + 1} of --cacert`, error);
+      return [];
+    }
+  });
 }
 
 /**

@@ -108,28 +108,30 @@ export const expiringCertificates: Rule = (facts) => {
         id: 'certificate-expires' as const,
         title: `The authority of the members' certificates ${inDays(authority)}`,
         evidence: certificateTexts(authority),
-        next: authorityRenewal('ca.crt'),
+        next: authorityRenewal('CA_CERT'),
       })),
   ];
 };
 
 /**
  * Returns the issuers of the members' certificates that `--cacert` or the settings have. During a
- * renewal there are two with one name, and the later one counts.
+ * renewal a file has two with one name, and the later one counts. Of the files, the earliest does.
  */
 export function knownAuthorities(facts: Facts): CertificateFacts[] {
   const ofSettings = (facts.settings ?? [])
     .flatMap(({ files = [] }) => files.filter(({ setting }) => setting.endsWith('ca-file')))
-    .flatMap(({ certificates = [] }) => certificates);
-  const known = [...(facts.authorities ?? []), ...ofSettings].sort(
-    (a, b) => b.daysLeft - a.daysLeft,
+    .map(({ certificates = [] }) => certificates);
+  const byExpiry = (all: readonly CertificateFacts[]) =>
+    all.toSorted((a, b) => a.daysLeft - b.daysLeft);
+  const issuers = usedCertificates(facts).flatMap(({ certificate: { issuer, subject } }) =>
+    issuer === subject ? [] : issuer,
   );
-  const issued = usedCertificates(facts)
-    .map(({ certificate }) => certificate)
-    .filter(({ issuer, subject }) => issuer !== subject);
-  return [...new Set(issued.map(({ issuer }) => issuer))].flatMap(
-    (issuer) => known.find(({ subject }) => subject === issuer) ?? [],
-  );
+  return [...new Set(issuers)].flatMap((issuer) => {
+    const inForce = [facts.authorities ?? [], ...ofSettings].flatMap(
+      (file) => byExpiry(file).findLast(({ subject }) => subject === issuer) ?? [],
+    );
+    return byExpiry(inForce).slice(0, 1);
+  });
 }
 
 interface UsedCertificate {

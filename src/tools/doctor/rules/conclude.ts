@@ -9,7 +9,7 @@ import type { VerdictId } from '../catalogue/catalogue.js';
 import type { Facts, MemberFacts, ServerFacts } from '../facts.js';
 import { areAllEqual } from '../key-comparison.js';
 import { lackOfLeader } from '../log-state.js';
-import { answering, isDown, isLeaderless, isSilent, nameOf } from '../member-state.js';
+import { answering, isDown, isLeaderless, isSilent, nameOf, votersOf } from '../member-state.js';
 import { SIGNALS } from '../series/signals.js';
 import { valueText } from '../slowness/causes/wording.js';
 import { SLOW_MILLIS, usualReadMillis } from '../slowness/evidence/probes.js';
@@ -99,10 +99,6 @@ function ok(detail: string): Outcome {
 
 function notChecked(detail: string): Outcome {
   return { state: 'not-checked', detail };
-}
-
-function votersOf({ members }: Facts): readonly MemberFacts[] {
-  return members.filter(({ isLearner }) => !isLearner);
 }
 
 /** Names the voters whose servers lack something, or did not answer. Empty if there are none. */

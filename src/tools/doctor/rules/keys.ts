@@ -7,7 +7,7 @@ import { listText } from '../../../base/list-text.js';
 import { clusterCommand } from '../advice.js';
 import type { Facts } from '../facts.js';
 import { areAllEqual, areComparable, hashesDiffer, positionsConflict } from '../key-comparison.js';
-import { answering, nameOf } from '../member-state.js';
+import { answering, nameOf, votersOf } from '../member-state.js';
 import { allOrNothing } from '../procedure.js';
 import { rejoinProcedure } from '../rejoin-steps.js';
 import { OBSERVED, type Premise, type Procedure, type Rule } from '../verdict.js';
@@ -16,7 +16,7 @@ import { mismatchedServers } from './mismatched-database.js';
 /** The members that differ from the largest group. */
 interface Split {
   readonly deviating: readonly string[];
-  /** Whether that group has more than half of the compared members. */
+  /** Whether that group has more than half of the voters. Those that gave no answer may differ. */
   readonly hasMajority: boolean;
 }
 
@@ -27,7 +27,7 @@ export const differentKeys: Rule = (facts) => {
   const hasAlarm = alarms.some(({ kind }) => kind === 'CORRUPT');
   // The alarm names the member, unless the leader could not tell which one is wrong. The only
   // voter has the only copy, and cannot be replaced.
-  const voters = facts.members.filter(({ isLearner }) => !isLearner);
+  const voters = votersOf(facts);
   const accused = (voters.length > 1 ? voters : []).flatMap(({ id }) =>
     alarms.some(({ kind, memberId }) => kind === 'CORRUPT' && memberId === id) ? id : [],
   );
@@ -36,8 +36,9 @@ export const differentKeys: Rule = (facts) => {
   );
   const byRevision = splitOf(facts, positions, positionsConflict, () => true);
   const split = byRevision ?? splitOf(facts, hashes, hashesDiffer, areComparable);
-  const areEqualNow = hashes.length > 0 && areAllEqual(hashes);
-  const deviating = split?.deviating ?? (areEqualNow ? [] : accused);
+  // Only its own hash clears a member that the alarm names.
+  const cleared = areAllEqual(hashes) ? hashes.map(({ memberId }) => memberId) : [];
+  const deviating = split?.deviating ?? accused.filter((id) => !cleared.includes(id));
   if (deviating.length === 0 && !hasAlarm) return [];
   return [
     {
@@ -129,7 +130,7 @@ function splitOf<Answer extends { readonly memberId: string }>(
   return (
     best && {
       deviating: best.deviating.map(({ memberId }) => memberId),
-      hasMajority: 2 * best.group.length > all.length,
+      hasMajority: 2 * best.group.length > Math.max(all.length, votersOf(facts).length),
     }
   );
 }

@@ -12,8 +12,11 @@ const ALARM_TEXT =
 const ALARM_NUMBERS: Readonly<Record<string, AlarmKind>> = { 1: 'NOSPACE', 2: 'CORRUPT' };
 
 /** @param isNamed whether the user has named this very file */
-export function alarmsIn(path: string, text: string, isNamed: boolean): AlarmKind[] {
-  if (!isNamed && !OUTPUT_FILE.test(path)) return [];
+export function mayBeEtcdctlOutput(path: string, isNamed: boolean): boolean {
+  return isNamed || OUTPUT_FILE.test(path);
+}
+
+export function alarmsIn(text: string): AlarmKind[] {
   const inText = [...text.matchAll(ALARM_TEXT)].map(([, one, several]) => one ?? several).join();
   const { alarms }: { alarms?: unknown } = parseJson(text) ?? {};
   const inJson = Array.isArray(alarms) ? alarms.map((each) => ALARM_NUMBERS[each?.alarm]) : [];

@@ -16,7 +16,7 @@ import type { Chunks } from '../../archives/layers.js';
 import { MAX_ARCHIVED_FILES, UnpackBudget, UnpackRefusal } from '../../archives/refusal.js';
 import type { SavedAlarm } from '../facts.js';
 import { Account } from './account.js';
-import { alarmsIn } from './etcdctl-output.js';
+import { alarmsIn, mayBeEtcdctlOutput } from './etcdctl-output.js';
 import { parseFile, textOf } from './file-formats.js';
 import { FileStreams } from './file-streams.js';
 import { LineParser } from './line-parser.js';
@@ -234,12 +234,13 @@ async function readFile(
   const pages = new MetricPages(name, fileTime, store);
   let lastByte = 0;
   const head: Buffer[] = [];
+  const headBytes = mayBeEtcdctlOutput(name, isNamed) ? MAX_OUTPUT_BYTES : 0;
   let size = 0;
   async function* watched(): Chunks {
     for await (const chunk of chunks) {
       lastByte = chunk.at(-1) ?? lastByte;
+      if (size < headBytes) head.push(Buffer.from(chunk.subarray(0, headBytes - size)));
       size += chunk.length;
-      if (size <= MAX_OUTPUT_BYTES) head.push(Buffer.from(chunk));
       yield chunk;
     }
   }
@@ -249,7 +250,7 @@ async function readFile(
     pages.end(lastByte <= SPACE);
     streams.endPart();
   }
-  const alarms = streams.hasEtcd ? [] : alarmsIn(name, textOf(Buffer.concat(head)), isNamed);
+  const alarms = streams.hasEtcd ? [] : alarmsIn(textOf(Buffer.concat(head)));
   if (alarms.length > 0) {
     store.alarms.push(...alarms.map((kind) => ({ kind, source: name })));
   } else if (streams.hasUnknownFormat && streams.hasEtcd) {

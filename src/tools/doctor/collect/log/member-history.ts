@@ -169,6 +169,7 @@ export class MemberHistory {
   }
 }
 
+/** etcd also logs its settings when it closes. */
 function isOfStart({ message }: LogRecord): boolean {
   return SETTINGS_LINE.test(message) && !message.startsWith('clos');
 }
