@@ -7,6 +7,8 @@ const MEMBER_SHIFT = 48n;
 const TIME_SHIFT = 8n;
 const TIME_MASK = (1n << 40n) - 1n;
 const ID_MASK = (1n << 64n) - 1n;
+/** For this long, the ids of requests share one reading of the wall clock, in ms. */
+export const CLOCK_REUSE_MILLIS = 1;
 
 /** Maximum number of requests that wait at the same time. */
 export const MAX_PENDING_REQUESTS = 100_000;
@@ -273,7 +275,7 @@ export class RequestIdGenerator {
   /** Like {@link next}, but cheaper for a caller that knows the monotonic time. */
   nextAt(monotonicMillis: number): bigint {
     if (monotonicMillis < this.#freshUntil) return this.#count();
-    this.#freshUntil = monotonicMillis + 1;
+    this.#freshUntil = monotonicMillis + CLOCK_REUSE_MILLIS;
     return this.next();
   }
 

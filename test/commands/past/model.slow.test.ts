@@ -1,10 +1,12 @@
 import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { prefixRange } from '../../../src/base/key-range.js';
 import type { Random } from '../../../src/base/platform/random/random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { operation } from '../../../src/client/transactions.js';
+import { CLOCK_REUSE_MILLIS } from '../../../src/member/proposals/pending-requests.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
 import { openStore } from '../../../src/tools/stores/open-store.js';
 import { history, openSource } from '../../../src/tools.js';
@@ -34,15 +36,18 @@ interface Pause {
 }
 
 /** Sets the clock back by a day until the test ends. Returns a function that moves it on. */
-function movableClock(): (millis: number) => void {
+function movableClock(): (millis: number) => Promise<void> {
   const { wallMillis } = nodeClock;
   let offset = -86_400_000;
   nodeClock.wallMillis = () => wallMillis() + offset;
   onTestFinished(() => {
     nodeClock.wallMillis = wallMillis;
   });
-  return (millis) => {
+  return async (millis) => {
     offset += millis;
+    // Else the next write could get a time from before the jump, which no real pause allows.
+    const staleAfter = nodeClock.monotonicMillis() + CLOCK_REUSE_MILLIS;
+    while (nodeClock.monotonicMillis() < staleAfter) await setImmediate();
   };
 }
 
@@ -110,7 +115,7 @@ class Life {
   async leaveExtents(
     stores: readonly string[],
     count: number,
-    pass?: (millis: number) => void,
+    pass?: (millis: number) => Promise<void>,
   ): Promise<void> {
     for (let left = count; left > 0; left--) {
       if (pass)
@@ -118,7 +123,7 @@ class Life {
           millis: nodeClock.wallMillis() + PAUSE_MILLIS / 2,
           revision: this.revision,
         });
-      pass?.(PAUSE_MILLIS);
+      await pass?.(PAUSE_MILLIS);
       await this.goOn();
       await this.compact();
       const store = this.pick(stores);
