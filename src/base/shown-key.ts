@@ -29,3 +29,13 @@ export function plainText(bytes: Buffer): string | undefined {
 export function shownText(text: string): string {
   return shownKey(Buffer.from(text));
 }
+
+/**
+ * Escapes the control characters in a message, which may have bytes of a damaged file. They would
+ * steer a terminal, and make grep take a script's log for a binary file.
+ */
+export function printableMessage(message: string): string {
+  return message.replace(/[^\t\n -~]/gu, (character) =>
+    /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u.test(character) ? quoteGo(character).slice(1, -1) : character,
+  );
+}

@@ -1,5 +1,6 @@
 import { counted } from '../../base/counted.js';
 import { humanizeBytes } from '../../base/go-format.js';
+import { printableMessage } from '../../base/shown-key.js';
 import type {
   DamageSite,
   ReadableBucket,
@@ -9,6 +10,10 @@ import { JsonObject } from '../output/go-json.js';
 
 /** Formats the result of `db verify` as text. */
 export function verdictText(file: string, verdict: VerifiedFile): string {
+  return printableMessage(verdictLines(file, verdict));
+}
+
+function verdictLines(file: string, verdict: VerifiedFile): string {
   if (verdict.isSound) {
     const { buckets, usedPages, revision } = verdict.checked;
     const rows = buckets.reduce((sum, bucket) => sum + bucket.rows, 0);

@@ -1,3 +1,4 @@
+import { quoteGo } from '../../base/go-format.js';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { BboltError } from './bbolt-error.js';
 import { decodeBranch } from './branch.js';
@@ -121,7 +122,7 @@ export class BboltFile {
       for (const { key, value, isBucket } of elementsOf(leaf)) {
         const offset = leaf.site.offset + (value.byteOffset - leaf.bytes.byteOffset);
         const site = { file: this.path, offset };
-        if (!isBucket) throw new BboltError(site, `"${key.toString('latin1')}" is not a bucket`);
+        if (!isBucket) throw new BboltError(site, `${quoteGo(key)} is not a bucket`);
         yield { name: key, root: decodeBucket(value, site) };
       }
     }

@@ -4,6 +4,8 @@ import type { Flags, NoFlags } from '../../../base/flags/declaration.js';
 import { clampToSafe, parseGoUint } from '../../../base/flags/flag-values.js';
 import { quoteGo } from '../../../base/go-format.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { shellWord } from '../../../base/shell-word.js';
+import { isLmdbFile } from '../../../storage/offline/database.js';
 import {
   type BboltBucket,
   type BboltFile,
@@ -52,11 +54,19 @@ export abstract class BboltCommand<
     return readBboltFile(nodeFs, path, work);
   }
 
-  /** @throws CommandFailure if the file does not exist */
+  /** @throws CommandFailure if the file does not exist, or is a database of etcdkit */
   protected async requireFile(path: string): Promise<void> {
-    if ((await nodeFs.stat(path)) !== undefined) return;
     const name = quoteGo(argumentBytes(path));
-    throw new CommandFailure(ExitCode.Error, `source database file ${name} doesn't exist`);
+    const own = await ownDatabaseAt(path);
+    if (own !== undefined) {
+      const what = own === path ? name : `${name} doesn't exist; ${quoteGo(argumentBytes(own))}`;
+      const message = `${what} is an etcdkit database, whose format is LMDB and not bbolt`;
+      throw new CommandFailure(ExitCode.Error, message, {
+        hint: `"etcdkit db verify ${shellWord(own)}" checks it, and "etcdkit dump-db" reads it`,
+      });
+    }
+    if ((await nodeFs.stat(path)) === undefined)
+      throw new CommandFailure(ExitCode.Error, `source database file ${name} doesn't exist`);
   }
 
   /**
@@ -70,6 +80,15 @@ export abstract class BboltCommand<
     if (bucket !== undefined && names.length === 1) return bucket;
     throw new CommandFailure(ExitCode.Error, 'bucket not found');
   }
+}
+
+/** Returns the database of etcdkit that a path names, or that stands in place of a missing `db`. */
+async function ownDatabaseAt(path: string): Promise<string | undefined> {
+  const file = (await nodeFs.stat(path)) === undefined ? `${path}.lmdb` : path;
+  const stat = await nodeFs.stat(file);
+  // A pipe has no size, and reading its beginning would use that up.
+  const hasBytes = stat?.isDirectory === false && stat.size > 0;
+  return hasBytes && (await isLmdbFile(nodeFs, file)) ? file : undefined;
 }
 
 /** Parses page numbers. @throws CommandFailure with Go's message */

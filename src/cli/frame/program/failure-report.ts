@@ -1,5 +1,6 @@
 import { errorMessage, isError } from '../../../base/errors.js';
 import { withSourcePositions } from '../../../base/platform/process/source-positions.js';
+import { printableMessage } from '../../../base/shown-key.js';
 import { CommandFailure, ExitCode, toolFailure } from '../../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
 
@@ -16,10 +17,10 @@ export function reportFailure(
   prefix = 'Error: ',
 ): number {
   const error = toolFailure(thrown);
-  const message = errorMessage(error);
+  const message = printableMessage(errorMessage(error));
   if (message !== '') terminal.error(`${prefix}${message}\n`);
   if (error instanceof CommandFailure) {
-    if (error.hint !== undefined) terminal.error(`${error.hint}\n`);
+    if (error.hint !== undefined) terminal.error(`${printableMessage(error.hint)}\n`);
     if (debug && isError(error.cause)) terminal.error(stackTrace(error.cause));
     return error.exitCode;
   }
@@ -28,5 +29,5 @@ export function reportFailure(
 }
 
 function stackTrace({ stack }: Error): string {
-  return withSourcePositions(`${stack}\n`);
+  return withSourcePositions(`${printableMessage(String(stack))}\n`);
 }

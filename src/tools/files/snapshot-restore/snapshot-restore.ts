@@ -11,11 +11,13 @@ import { createLmdbDatabase } from '../../../storage/backend/lmdb-builder.js';
 import { checkLmdbFile } from '../../../storage/backend/lmdb-file-check.js';
 import { LmdbFileError } from '../../../storage/backend/lmdb-page.js';
 import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
+import { BboltError } from '../../../storage/bbolt/bbolt-error.js';
 import type { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { PageUse } from '../../../storage/bbolt/page-use.js';
 import type { ConfState } from '../../../storage/conf-state.js';
 import type { ImportRecord } from '../../../storage/import-record.js';
 import { withImportRecord } from '../../../storage/mvcc/imported-rows.js';
+import { DatabaseRowError } from '../../../storage/offline/row-error.js';
 import {
   hasTrailingHash,
   SnapshotChecksumError,
@@ -47,9 +49,8 @@ import {
   withAuthDisabled,
 } from './restored-rows.js';
 
-export { BboltError } from '../../../storage/bbolt/bbolt-error.js';
 export type { RestoredCluster };
-export { RestoreError, SnapshotChecksumError };
+export { BboltError, RestoreError, SnapshotChecksumError };
 
 /**
  * The format of the restored database. The `etcd` format works with both etcd and etcdkit; etcdkit
@@ -163,8 +164,16 @@ async function restoreFrom(
     await target.finish();
   } catch (error) {
     await target.discard();
-    throw restoreError(error, path);
+    const isCopy = !isLmdb && format === 'etcd';
+    throw restoreError(isCopy ? damageOfOriginal(error, options.path) : error, path);
   }
+}
+
+/** A snapshot is checked in its copy, which is gone when the user reads of its damage. */
+function damageOfOriginal(error: unknown, file: string): unknown {
+  if (error instanceof BboltError) return new BboltError({ ...error, file }, error.reason);
+  if (!(error instanceof DatabaseRowError)) return error;
+  return new DatabaseRowError(file, error.bucket, error.key, error.reason, error.place);
 }
 
 /**
