@@ -2,6 +2,7 @@ import { valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
 import { badArguments } from '../../cli/exit.js';
+import { directoryUsageText } from '../../cli/files/directory-usage-report.js';
 import {
   diskUsageJsonLines,
   diskUsageSummary,
@@ -12,6 +13,7 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../../cli/frame/args/grammar.js';
 import { SourceCommand } from '../../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { withNamedObject } from '../../cli/kubernetes/named-object.js';
 import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
 import { databaseOnlyPath } from '../../cli/sources/database-only.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
@@ -19,6 +21,7 @@ import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
 import { nothingSelected, requireKnownKinds } from '../../tools/decoding/selection-matches.js';
 import { SelectionScan } from '../../tools/decoding/selection-scan.js';
 import { type DiskUsage, diskUsage } from '../../tools/files/keys/disk-usage.js';
+import { directoryUsage } from '../../tools/files/members/directory-usage.js';
 import { type Source, withSource } from '../../tools/sources/open/open-source.js';
 
 /** The values of `--by`. */
@@ -59,7 +62,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
   static override summary =
     'Shows the disk usage of keys by prefix, and how much space can be freed';
   static override description =
-    'Shows for each prefix how many bytes are used by current values, by superseded values and by deleted keys, and how much space a defragmentation and a compaction would free. Reads a database file, a snapshot, a backup, a data directory, or a snapshot fetched from a running server. `--by key` shows the 20 keys that take the most space with their history. With `--by kind` or `--by namespace` it shows which resources or namespaces of Kubernetes fill the database. --namespace, --kind and --name count only some Kubernetes objects.';
+    'Shows for each prefix how many bytes are used by current values, by superseded values and by deleted keys, and how much space a defragmentation and a compaction would free. Reads a database file, a snapshot, a backup, a data directory, or a snapshot fetched from a running server. For a data directory, a terminal first shows what takes its space besides the database. `--by key` shows the 20 keys that take the most space with their history. With `--by kind` or `--by namespace` it shows which resources or namespaces of Kubernetes fill the database. --namespace, --kind and --name count only some Kubernetes objects.';
   static override knownAs = [
     'df|size|usage|stats|bigkeys|count-objects',
     'memory usage|stats',
@@ -81,7 +84,8 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, given } = input;
-    const { key, rest } = chosenKeys(input);
+    const { selection, positionals } = withNamedObject(selectionOf(flags), input.positionals);
+    const { key, rest } = chosenKeys({ ...input, positionals });
     const [name, surplus] = given.has('from') ? [flags.from, ...rest] : rest;
     if (surplus !== undefined) throw badArguments('data du reads one source');
     const format = this.requireFormat();
@@ -92,11 +96,10 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
       format,
       state: chosenState(flags),
     });
-    const selection = selectionOf(flags);
     const scan = selection && new SelectionScan(selection, await decodeOptions(flags));
     const measure = async (opened: Source): Promise<DiskUsage> => {
       const path = await databaseOnlyPath(opened, this.terminal);
-      return this.reading('adding up', (onProgress) =>
+      const measuring = this.reading('adding up', (onProgress) =>
         diskUsage(nodeFs, path, {
           prefix: latin1(key),
           separator: latin1(flags.separator),
@@ -106,6 +109,10 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
           onProgress,
         }),
       );
+      const isForPerson = format !== 'json' && this.terminal.outIsTerminal;
+      if (isForPerson && key === '' && selection === undefined)
+        await this.#printDirectory(opened.name, measuring);
+      return measuring;
     };
     const usage = await (name === undefined
       ? this.#withCluster(source, measure)
@@ -124,6 +131,15 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     }
     await this.write(diskUsageTable(usage, by, limit, format));
     await this.write(diskUsageSummary(usage));
+  }
+
+  /** Accounts for all bytes of a data directory, even if its database cannot be read. */
+  async #printDirectory(name: string, measuring: Promise<DiskUsage>): Promise<void> {
+    // The caller reports the failure.
+    const database = await measuring.catch(() => undefined);
+    const usage = await directoryUsage(nodeFs, name);
+    if (usage !== undefined)
+      await this.write(`${directoryUsageText(name, usage, database, this.terminal.columns)}\n`);
   }
 
   /** Runs `work` with the cluster of `--endpoints` as the source, which is read as a snapshot. */

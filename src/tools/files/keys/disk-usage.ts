@@ -53,6 +53,10 @@ export interface DiskUsage {
   readonly usedBytes: number;
   /** Estimated size after a compaction to the current revision and a defragmentation. */
   readonly compactedBytes: number;
+  /** The part of `usedBytes` that holds keys and their history. */
+  readonly keyBytes: number;
+  /** The number of leases, and their part of `usedBytes`. */
+  readonly leases: { readonly count: number; readonly bytes: number };
 }
 
 export interface DiskUsageOptions {
@@ -86,7 +90,8 @@ export function diskUsage(fs: Fs, path: string, options: DiskUsageOptions): Prom
       keyspace,
       options,
     );
-    const usedBytes = (await usedPages(database, keyPages)) * database.pageBytes;
+    const { otherPages, leases } = await measureOtherBuckets(database);
+    const usedBytes = (META_PAGES + keyPages + otherPages) * database.pageBytes;
     const keyBytes = keyPages * database.pageBytes;
     // This estimate assumes that the rows are spread evenly over the pages.
     const freedBytes = rowBytes === 0 ? 0 : (keyBytes * compactableBytes) / rowBytes;
@@ -97,6 +102,8 @@ export function diskUsage(fs: Fs, path: string, options: DiskUsageOptions): Prom
       fileBytes: database.bytes,
       usedBytes,
       compactedBytes: Math.round(usedBytes - freedBytes),
+      keyBytes,
+      leases,
     };
   });
 }
@@ -166,17 +173,24 @@ function staysAfterCompaction([key]: Row, rowClass: RowClass, revision: number):
   return rowClass === RowClass.deleted && mainRevisionOf(key) === revision;
 }
 
-/** Counts the pages in use. `keyPages` is the known page count of the bucket `key`. */
-async function usedPages(database: Database, keyPages: number): Promise<number> {
-  let pages = META_PAGES + keyPages;
+/** Counts the pages that the list of buckets and all buckets but `key` use. */
+async function measureOtherBuckets(
+  database: Database,
+): Promise<Pick<DiskUsage, 'leases'> & { readonly otherPages: number }> {
+  let otherPages = 0;
+  let leases = { count: 0, bytes: 0 };
   const visit = (_page: number, count: number) => {
-    pages += count;
+    otherPages += count;
   };
   for await (const bucket of database.buckets({ visit })) {
     if (bucket.name === 'key') continue;
-    for await (const _rows of bucket.rows({ visit }));
+    const before = otherPages;
+    let count = 0;
+    for await (const rows of bucket.rows({ visit })) count += rows.length;
+    if (bucket.name === 'lease')
+      leases = { count, bytes: (otherPages - before) * database.pageBytes };
   }
-  return pages;
+  return { otherPages, leases };
 }
 
 interface MutableUsage {
