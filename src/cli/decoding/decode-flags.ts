@@ -81,6 +81,29 @@ export async function decodeOptions(
 }
 
 /**
+ * Lets a command that reads `--from context:NAME` decrypt with the keys of that context. The keys
+ * of its own context are tried after them, because `diff` reads both clusters. A file that the flag
+ * names is used alone.
+ */
+export async function addKeysOfSource(
+  flags: Readonly<Record<string, unknown>>,
+  keysOfSource: () => Promise<DecodeOptions['decryption']>,
+): Promise<void> {
+  const options = known.get(flags);
+  if (options === undefined || flags['encryption-provider-config'] !== '') return;
+  const [added, earlier] = [await keysOfSource(), options.decryption];
+  if (added === undefined || added === earlier) return;
+  options.decryption = {
+    firstFailure: undefined,
+    decrypt(key, value, read) {
+      const result = added.decrypt(key, value, read);
+      const other = typeof result === 'string' ? earlier?.decrypt(key, value, read) : undefined;
+      return typeof other === 'object' ? other : result;
+    },
+  };
+}
+
+/**
  * Adds settings to the result of {@link decodeOptions}. Unlike a plain copy, this one also gets the
  * keys that are filled in later, when the session or a source is opened.
  */

@@ -17,7 +17,7 @@ import {
   type SourceRequest,
 } from '../../tools/sources/open/open-source.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
-import { decodeOptions } from '../decoding/decode-flags.js';
+import { addKeysOfSource, decodeOptions } from '../decoding/decode-flags.js';
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
@@ -159,9 +159,10 @@ export async function connectedRequest(
   const isContext = typeof location === 'string' && contextNameIn(location) !== undefined;
   const sourceSession = isContext ? await session.at(location) : session;
   const { context = {} } = sourceSession;
-  // A command has one set of at-rest keys. A write needs those of its target, to check that the API
-  // server there can decrypt the values, so the keys of the source must not take their place.
-  const atRestKeys = isContext && !reader.writes ? () => sourceSession.decryptionKeys() : undefined;
+  // A write needs the at-rest keys of its target alone, to check that the API server there can
+  // decrypt the values.
+  if (isContext && !reader.writes)
+    await addKeysOfSource(flags, () => sourceSession.decryptionKeys());
   const setting = (name: string): string => String(context[name] ?? '');
   const paths = (value: unknown): string[] => [value ?? []].flat().map(String);
   const named = paths(flags.identity).length > 0 || flags['passphrase-file'] ? flags : context;
@@ -186,7 +187,7 @@ export async function connectedRequest(
     decryptionKeys: (named === flags && request.decryptionKeys) || readKeys,
     location: location ?? { name: session.endpoints.join(), client: await session.client() },
     past: location === undefined || isContext ? past : undefined,
-    decoding: await decodeOptions(flags, atRestKeys),
+    decoding: await decodeOptions(flags),
     connect: (endpoint) => session.client([endpoint]),
     callOptions: () => session.deadline(),
   };

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { PATIENT_FLAGS } from '../../support/patience.js';
+import { startBinary } from '../../support/run-binary.js';
 import { runLine } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { configFlag, encrypted, type Registry, startRegistry, stored } from './support.js';
@@ -30,7 +31,7 @@ async function withContext() {
     ]);
   await setContext('prod', registry);
   const run = (...argv: string[]) => runLine('etcdkit', [...argv, file, ...PATIENT_FLAGS]);
-  return { run, setContext };
+  return { run, setContext, file };
 }
 
 it.each([
@@ -53,6 +54,32 @@ it.each([
   const { run } = await withContext();
   const { stdout, stderr } = await run('diff', ...argv);
   expect(`${stdout}`, `${stderr}`).toContain('Opaque');
+});
+
+it.each([
+  ['get', KEY, '-w=k8s'],
+  ['diff', '--rev=1', '--to=context:prod'],
+])('%s decrypts --from context:NAME although its own context has other keys', async (...argv) => {
+  const { run, setContext } = await withContext();
+  await setContext('other', registry, WRONG_SECRET);
+  const { stdout, stderr } = await run(...argv, '--context=other', '--from=context:prod');
+  expect(`${stdout}`, `${stderr}`).toContain('Opaque');
+});
+
+it('diff decrypts the side of its own context with the keys of that one', async () => {
+  const { run, setContext } = await withContext();
+  await setContext('other', registry, WRONG_SECRET);
+  const { stdout, stderr } = await run('diff', '--context=prod', '--from=context:other', '--rev=1');
+  expect(`${stdout}`, `${stderr}`).toContain('Opaque');
+});
+
+it('watch decrypts with the keys of the context in --from', async () => {
+  const { file } = await withContext();
+  const words = ['watch', KEY, '--rev=1', '-w=k8s', '--from=context:prod', file];
+  const { child, done, until } = startBinary('etcdkit', words);
+  await until('kind: ');
+  child.kill('SIGINT');
+  expect(`${(await done).stdout}`).toContain('Opaque');
 });
 
 it('--encryption-provider-config wins over the context in --from', async () => {

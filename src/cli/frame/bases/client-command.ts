@@ -3,7 +3,7 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import { diagnosisText } from '../../../client/diagnosis.js';
-import { decodeOptions } from '../../decoding/decode-flags.js';
+import { addKeysOfSource, decodeOptions } from '../../decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { createPrinter } from '../../output/create-printer.js';
 import { byteOptions } from '../../output/encoding-flags.js';
@@ -121,6 +121,7 @@ export abstract class ClientCommand<
     await this.withSession(async (own, printer) => {
       this.checkFormat(printer.format);
       const session = await own.at(from, '--from');
+      await addKeysOfSource(this.parsedArguments.flags, () => session.decryptionKeys());
       const client = await session.client();
       const options =
         rule === 'before-setup' ? { deadlineMillis: started + timeout } : session.deadline(rule);
