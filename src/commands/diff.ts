@@ -25,7 +25,8 @@ import {
 import { RECORD_FORMATS, type RecordFormat, recordFormatOf } from '../cli/output/key-records.js';
 import { diffTrouble, EXIT_DIFFERENT } from '../cli/read/diff-exit.js';
 import { diffPrinter } from '../cli/read/diff-printer.js';
-import { type Side, shareSource, sidesOf } from '../cli/read/diff-sides.js';
+import { type Side, shareSource, sidesOf, withWalDirectories } from '../cli/read/diff-sides.js';
+import { WAL_DIRS_FLAG } from '../cli/salvage/member-places.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
@@ -60,6 +61,7 @@ const FLAGS = {
   ...DECODE_FLAGS,
   ...MANAGED_FIELDS_FLAG,
   ...SOURCE_FLAGS,
+  ...WAL_DIRS_FLAG,
   rev: { ...SOURCE_FLAGS.rev, valueType: ONE_REVISION },
 };
 
@@ -98,7 +100,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
       ? { selection: selectionOf(flags), positionals: input.positionals }
       : withNamedObject(selectionOf(flags), input.positionals);
     const keys = { ...chosenKeys({ ...input, positionals }), selection };
-    const sides = await sidesOf(flags, keys.rest);
+    const sides = await withWalDirectories(await sidesOf(flags, keys.rest), flags['wal-dir']);
     const format = this.requireFormat();
     const recordFormat = recordFormatOf(format);
     const isDifferent = await this.#compare(sides, keys, flags, recordFormat).catch(
@@ -122,9 +124,12 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     const { terminal } = this;
     const prefix = argumentBytes(key);
     const decoding = await decodeOptions(flags);
-    const input = { terminal, flags, format: this.format };
-    const older = await stateRequest(left.names, input, left);
-    const newer = await stateRequest(right.names, input, right);
+    const requestOf = (side: Side) => {
+      const ofSide = { ...flags, 'wal-dir': side.walDirectory ?? '' };
+      return stateRequest(side.names, { terminal, flags: ofSide, format: this.format }, side);
+    };
+    const older = await requestOf(left);
+    const newer = await requestOf(right);
     const question = diffQuestion({
       scope: selection === undefined ? prefixRange(prefix) : selectionScope(selection),
       before: older.wanted,
@@ -136,12 +141,15 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
       comparesRevisions: flags.revisions,
       onNotice: noticesOn(terminal),
     });
-    const second = (await shareSource(left, right)) ? [] : [newer.request];
+    const isShared = await shareSource(left, right);
+    const ends = (isShared ? [left, right] : [left]).map(({ state }) => state.revision ?? Infinity);
+    const first = older.request && { ...older.request, lastRevision: Math.max(...ends) };
+    const second = isShared ? [] : [newer.request];
     const shown = extendDecoding(decoding, {
       hidesBookkeeping: hidesBookkeeping(this.parsedArguments, terminal.outIsTerminal),
     });
     const printer = diffPrinter({ terminal, format, decoding: shown, isSummary: flags.summary });
-    const counts = await this.answer([older.request, ...second], question, printer);
+    const counts = await this.answer([first, ...second], question, printer);
     requireDecrypted(decoding);
     if (selection !== undefined) requireDecided(selection);
     return counts.added + counts.removed + counts.changed > 0;

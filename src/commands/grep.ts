@@ -3,10 +3,11 @@ import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/d
 import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
+import { type ChosenKeys, chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
 import { momentOf, sinceFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { withNamedObject } from '../cli/kubernetes/named-object.js';
 import {
   OBJECT_FLAGS,
   requireDecided,
@@ -21,6 +22,7 @@ import { noticesOn } from '../cli/sources/named-source.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
+import type { Selection } from '../tools/decoding/object-selector.js';
 import { searchQuestion } from '../tools/read/search-question.js';
 
 const FLAGS = {
@@ -67,7 +69,8 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags } = input;
-    const keys = chosenKeys(input, 1);
+    const { selection, positionals } = withNamedObject(selectionOf(flags), input.positionals, 1);
+    const keys = { ...chosenKeys({ ...input, positionals }, 1), selection };
     const [pattern, name, surplus] = keys.rest;
     if (pattern === undefined || surplus !== undefined) {
       throw badArguments('grep needs a pattern and an optional source');
@@ -86,12 +89,11 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
   async #search(
     pattern: string,
     names: readonly string[],
-    { key, isPrefix }: ReturnType<typeof chosenKeys>,
+    { key, isPrefix, selection }: ChosenKeys & { readonly selection: Selection | undefined },
     flags: Values,
   ): Promise<number> {
     const { terminal } = this;
     const format = this.requireFormat();
-    const selection = selectionOf(flags);
     if (selection !== undefined && key !== '') {
       throw badArguments('a selection of Kubernetes objects cannot be used with --prefix');
     }

@@ -64,6 +64,9 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     const asked = historyArguments(input);
     const { names, range, selection, period } = asked;
     const format = this.requireFormat();
+    // In `wal grep`, the same flag selects.
+    if (names.length > 0 && /^[^:]+$/.test(String(this.parsedArguments.flags.user)))
+      terminal.error('Note: --user logs in, and selects no changes; "wal grep --user" does that\n');
     const reading = { readsChanges: true, state: asked.end };
     const atEnd = { terminal, format, flags: { ...flags, rev: asked.end.revision ?? 0 } };
     const { request, wanted } = await stateRequest(names, atEnd, reading);

@@ -16,6 +16,7 @@ import {
 import { stateAt } from '../cli/sources/chosen-time.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
+import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { ALL_OBJECTS } from '../tools/decoding/object-selector.js';
 import { writeManifests } from '../tools/kubernetes/manifests/write-manifests.js';
 
@@ -27,6 +28,7 @@ const FLAGS = {
   'show-secrets': boolFlag('also write Secrets, with their contents'),
   ...PROVIDER_CONFIG_FLAG,
   ...LISTING_FLAGS,
+  ...LOG_FLAGS,
 };
 
 /** `manifests`, which only etcdkit has: writes Kubernetes objects as files for `kubectl apply`. */

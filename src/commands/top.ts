@@ -1,7 +1,7 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
+import { addKeysOfSource, DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
@@ -16,6 +16,7 @@ import { sourceNames } from '../cli/sources/state-request.js';
 import { Display } from '../cli/top/display.js';
 import { showCluster } from '../cli/top/show-cluster.js';
 import { showFile } from '../cli/top/show-file.js';
+import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { isEndpoint } from '../tools/sources/endpoint-text.js';
 import { requireNoBackups } from '../tools/sources/open/source-kind.js';
 import { ALL_KEYS, prefixRange } from '../tools/sources/source.js';
@@ -26,6 +27,7 @@ const FLAGS = {
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   ...DECODE_FLAGS,
   ...LISTING_FLAGS,
+  ...LOG_FLAGS,
 };
 
 /** Minimum of `--interval`. It limits the load on the cluster. */
@@ -104,7 +106,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       await this.withSession(async (session) => {
         if (lone !== undefined) await requireKeys(session, lone);
         const shown = await session.at(name ?? '');
-        await decodeOptions(input.flags, () => shown.decryptionKeys());
+        await addKeysOfSource(input.flags, () => shown.decryptionKeys());
         await showCluster(display, shown, startsWithKeys);
       });
     }

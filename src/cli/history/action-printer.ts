@@ -11,6 +11,7 @@ import { isExact } from '../../tools/sources/time/chronology.js';
 import {
   type ActionChange,
   firstRevisionOf,
+  JOINED_BY_TIME_NOTE,
   runsText,
   shownChanges,
   titleOf,
@@ -121,7 +122,7 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
 
   #text(listed: ListedAction): string {
     const { action, isTakenBack, obstacle } = listed;
-    const { bold, dim, green } = this.#style.colours;
+    const { bold, dim, green, yellow } = this.#style.colours;
     const { heading, when } = this.#clock.read(action.time);
     const list = runsText(action.runs);
     const revisions =
@@ -143,6 +144,7 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
       `${title.filter(Boolean).join('  ')}\n`,
       changeLines(shownChanges(action), LISTED_CHANGES, this.#style),
       command === undefined ? '' : `  ${dim('undo:')} ${command}\n`,
+      command !== undefined && action.isJoinedByTime ? `  ${yellow(JOINED_BY_TIME_NOTE)}\n` : '',
       obstacle && this.#options.connection ? `  ${dim(`no undo: ${OBSTACLES[obstacle]}`)}\n` : '',
     ].join('');
   }
@@ -163,6 +165,7 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
       ['user', action.user],
       ...summaryMembers({ time: action.time, fields: [], moreFields: 0 }),
       ['revisions', runsText(action.runs)],
+      ['joined_by_time', action.isJoinedByTime || undefined],
       ['taken_back', isTakenBack],
       ['obstacle', obstacle],
       ['command', hasCommand ? this.#commandOf(listed) : undefined],

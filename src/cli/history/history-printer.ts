@@ -148,6 +148,7 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
    * and otherwise "no change is known".
    */
   #noChanges({ summary, completeness }: ReadResult<HistorySummary>): string {
+    if (completeness.has('stale-database')) return 'no change is known';
     const isPartial = completeness.has('stale-end', 'missing-in-log', 'caveat', 'lost-changes');
     // For a single key, an empty list is proof even if some revisions are missing. A put in those
     // revisions would have left a value with its revision, and that value would have been listed.

@@ -5,7 +5,7 @@ import { badArguments } from '../exit.js';
 
 const KIND_AND_NAME = /^([a-z][a-z\d.-]*)\/([^/]+)$/i;
 
-interface NamedSelection {
+export interface NamedSelection {
   readonly selection: Selection | undefined;
   /** The other arguments. */
   readonly positionals: readonly string[];
@@ -16,13 +16,15 @@ interface NamedSelection {
  * `--namespace` is given and the first argument has the form KIND/NAME, the argument is moved into
  * the selection. An argument is left alone if it is an existing file, or if it looks like a
  * Kubernetes key without its leading slash, such as `registry/pods`.
+ * @param at the index of that argument, if others come before it
  * @throws CommandFailure
  */
 export function withNamedObject(
   selection: Selection | undefined,
   positionals: readonly string[],
+  at = 0,
 ): NamedSelection {
-  const [first = '', ...others] = positionals;
+  const first = positionals[at] ?? '';
   const [, kind, name] = KIND_AND_NAME.exec(first) ?? [];
   const isPrefix = kind === 'registry' || `${selection?.registryPrefix}/`.startsWith(`${kind}/`);
   if (!selection?.namespaces.length || !kind || !name || isPrefix || existsSync(first))
@@ -33,6 +35,6 @@ export function withNamedObject(
   const namespaces = new KindName(kind).builtIn?.isClusterWide ? [] : selection.namespaces;
   return {
     selection: { ...selection, namespaces, kinds: [kind], names: [name] },
-    positionals: others,
+    positionals: positionals.toSpliced(at, 1),
   };
 }

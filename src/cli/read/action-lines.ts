@@ -8,20 +8,18 @@ import { type Colours, coloursFor, NO_COLOURS } from '../../base/platform/colour
 import { shellWord } from '../../base/shell-word.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
 import { namespaceOf, type ObjectName } from '../../tools/decoding/object-name.js';
-import type { ChangeSummary } from '../../tools/read/describe-change.js';
 import { type ActionChange, runsText } from '../../tools/write/actions/action.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { factWords } from '../output/fact-words.js';
-import { clipped, textWidth } from '../output/text-width.js';
-import { fieldsText, filledLines } from './change-lines.js';
+import { textWidth } from '../output/text-width.js';
+import { CONTINUATION, filledLines } from './change-lines.js';
+import { type ChangedFields, fieldsText, fittedFields } from './fields-text.js';
 
 const SIGNS = { created: '+', changed: '~', deleting: '-', deleted: '-' } as const;
 const COLOURS = { created: 'green', changed: 'yellow', deleting: 'red', deleted: 'red' } as const;
 /** Names are padded to at most this width. */
 const MAX_NAME_COLUMNS = 36;
-/** However narrow a terminal is, this much of the fields is shown. */
-const MIN_FIELD_COLUMNS = 24;
 /** A line that counts changes names at most this many kinds. */
 const MAX_KINDS = 6;
 /**
@@ -70,19 +68,24 @@ export function changeLines(
     const { effect, object } = change;
     const name = names[index] ?? '';
     const padding = ' '.repeat(Math.max(0, width - textWidth(name)));
-    const room = (style.columns ?? Infinity) - textWidth(`  + ${name}${padding}  `);
-    const details =
-      effect === 'deleting' ? 'waits for its finalizers' : briefFields(change, object);
-    const parts = [
-      clipped(details, Math.max(MIN_FIELD_COLUMNS, room)),
-      ...(style.showsFacts ? actionFacts(change) : []),
-    ];
     const start = `  ${SIGNS[effect]} ${name}`;
+    const details =
+      effect === 'deleting'
+        ? 'waits for its finalizers'
+        : fieldsAfter(start + padding, briefFields(change, object), style.columns);
+    const parts = [details, ...(style.showsFacts ? actionFacts(change) : [])];
     const rest = parts.some(Boolean) ? filledLines([start + padding, ...parts], style.columns) : '';
     return `  ${style.colours[COLOURS[effect]](start.trimStart())}${rest.slice(start.length)}\n`;
   });
   const others = changes.slice(listed.length);
   return lines.join('') + (others.length > 0 ? `  and ${countsText(others)}\n` : '');
+}
+
+/** Returns fields that fit on the line after `start`, or else on a line of their own. */
+function fieldsAfter(start: string, change: ChangedFields, columns: number | undefined): string {
+  if (columns === undefined) return fieldsText(change);
+  const beside = fittedFields(change, columns - textWidth(`${start}  `));
+  return beside ?? fieldsText(change, columns - CONTINUATION);
 }
 
 export function actionFacts({ facts, effect }: ActionChange): string[] {
@@ -108,14 +111,11 @@ export function nameText(
 }
 
 /**
- * Returns the changed fields as text. For a Kubernetes object the paths are shortened: see
+ * Returns the changed fields, for a Kubernetes object with shortened paths: see
  * `USUAL_PATH`. If the fields concern only one container, `containers[web].image` becomes `image`.
  */
-export function briefFields(
-  change: Pick<ChangeSummary, 'fields' | 'moreFields'>,
-  object: ObjectName | undefined,
-): string {
-  if (object === undefined) return fieldsText(change);
+export function briefFields(change: ChangedFields, object: ObjectName | undefined): ChangedFields {
+  if (object === undefined) return change;
   const paths = change.fields.map(({ path }) => path.replace(USUAL_PATH, ''));
   const containers = new Set(paths.flatMap((path) => /^containers\[[^\]]*\]\./.exec(path) ?? []));
   const [container = ''] = containers.size === 1 ? containers : [];
@@ -123,7 +123,7 @@ export function briefFields(
     ...field,
     path: paths[index]?.replace(container, '') ?? '',
   }));
-  return fieldsText({ ...change, fields });
+  return { ...change, fields };
 }
 
 /**

@@ -11,19 +11,15 @@ import { timeText } from '../../tools/sources/time/moment.js';
 import { factWords } from '../output/fact-words.js';
 import type { Members } from '../output/record-fields.js';
 import { textWidth } from '../output/text-width.js';
+import { fieldsText } from './fields-text.js';
 
-/** A line names at most this many fields, and shows this many characters of a value. */
-export const SHOWN_FIELDS = 3;
-export const SHOWN_CHARACTERS = 48;
-/** If two long values begin alike, they are shown from this many characters before they differ. */
-const SHARED_CHARACTERS = 16;
 /**
  * In a text such as `2026-01-31T12:00:00+01:00`, the time of day lies between these two offsets.
  */
 const DAY_LENGTH = 11;
 const CLOCK_END = 19;
 /** A line that continues a change is indented by at least this many columns. */
-const CONTINUATION = 4;
+export const CONTINUATION = 4;
 
 /**
  * Formats the times of a list of changes. Each change shows only its time of day, and the date is
@@ -69,16 +65,23 @@ export class ChangeLines {
       `${action} ${shownKey(key)}`,
       user && `by user ${shownText(user)}`,
       manager && `by field manager ${shownText(manager)}`,
-      ...(screen ? detailWords(change) : [fieldsText(change)]),
+      ...(screen ? detailWords(change, screen.columns) : [fieldsText(change)]),
     ];
     return `${heading}${filledLines(parts, screen?.columns)}\n`;
   }
 }
 
 /** Returns the changed fields or the value, and then the lease or the cause. */
-export function detailWords({ action, fields, moreFields, facts }: ChangeSummary): string[] {
+export function detailWords(
+  { action, fields, moreFields, facts }: ChangeSummary,
+  columns?: number,
+): string[] {
   const others = fields.filter(({ path }) => path !== LEASE_FIELD || facts.lease === undefined);
-  return [fieldsText({ fields: others, moreFields }), ...factWords(facts, action === 'deleted')];
+  const room = columns && columns - CONTINUATION;
+  return [
+    fieldsText({ fields: others, moreFields }, room),
+    ...factWords(facts, action === 'deleted'),
+  ];
 }
 
 /** Joins the parts of a change. One that does not fit begins a new line, so that none is cut off. */
@@ -117,27 +120,6 @@ function endsOf(time: TimeBounds): [start: string | undefined, end: string | und
 function dayOf(time: string | undefined): string {
   if (time === undefined) return '';
   return `${time.slice(0, DAY_LENGTH - 1)}, UTC${time.slice(CLOCK_END).replace('Z', '')}`;
-}
-
-/** Returns the first changed fields, with both values, as a part of a line. */
-export function fieldsText({
-  fields,
-  moreFields,
-}: Pick<ChangeSummary, 'fields' | 'moreFields'>): string {
-  const shown = fields.slice(0, SHOWN_FIELDS).map(({ path, before, after }) => {
-    let shared = 0;
-    while (shared < (before?.length ?? 0) && before?.[shared] === after?.[shared]) shared++;
-    const isLong = Math.max(before?.length ?? 0, after?.length ?? 0) > SHOWN_CHARACTERS;
-    const from = isLong ? Math.max(0, shared - SHARED_CHARACTERS) : 0;
-    const cut = (text: string | undefined): string => {
-      if (text === undefined) return '(none)';
-      const rest = from + SHOWN_CHARACTERS < text.length ? '...' : '';
-      return `${from > 0 ? '...' : ''}${shownText(text.slice(from, from + SHOWN_CHARACTERS))}${rest}`;
-    };
-    return `${path === '' ? '' : `${shownText(path)}: `}${cut(before)} -> ${cut(after)}`;
-  });
-  const more = fields.length - shown.length + moreFields;
-  return [...shown, ...(more > 0 ? [`and ${more} more`] : [])].join(', ');
 }
 
 /**

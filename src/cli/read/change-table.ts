@@ -7,13 +7,8 @@ import { factWords } from '../output/fact-words.js';
 import type { ShownOptions } from '../output/shown-value.js';
 import { textWidth } from '../output/text-width.js';
 import type { LineStyle } from './action-lines.js';
-import {
-  DayClock,
-  detailWords,
-  filledLines,
-  SHOWN_CHARACTERS,
-  SHOWN_FIELDS,
-} from './change-lines.js';
+import { DayClock, detailWords, filledLines } from './change-lines.js';
+import { SHOWN_CHARACTERS, SHOWN_FIELDS } from './fields-text.js';
 
 const COLOURS = { created: 'green', changed: 'yellow', deleted: 'red' } as const;
 const HEADINGS = ['REVISION', 'TIME', 'USER'];
@@ -73,7 +68,7 @@ export class ChangeTable {
           !isDelete && sizeText(keyValue, previous),
           ...factWords({ ...facts, value: undefined }, isDelete),
         ]
-      : detailWords(summary);
+      : detailWords(summary, style.columns);
     const start = this.#aligned(cells);
     const parts = [
       start + verb,

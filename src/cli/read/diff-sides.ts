@@ -3,12 +3,15 @@
  * a revision or a time, and may be named by flags (`--from backup.db --rev 17`) or by an argument
  * (`backup.db@17`).
  */
+import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { memberFormOf } from '../../tools/sources/open/member-form.js';
 import { needsUnpacking } from '../../tools/sources/open/source-kind.js';
 import { isMoment } from '../../tools/sources/time/moment.js';
 import { badArguments } from '../exit.js';
 import { periodOf } from '../frame/args/time-flags.js';
+import { memberPlaces } from '../salvage/member-places.js';
 import { type ChosenState, chosenState, type StateFlags } from '../sources/source-flags.js';
 
 /** Matches a revision, which may follow the name of a source: `backup.db@17`. */
@@ -19,6 +22,8 @@ export interface Side {
   /** The paths or URLs of the sources. Empty if the cluster of `--endpoints` is meant. */
   readonly names: readonly string[];
   readonly state: ChosenState;
+  /** The `--wal-dir` of the data directory among them. */
+  readonly walDirectory?: string | undefined;
 }
 
 interface SideFlags extends StateFlags {
@@ -66,6 +71,32 @@ export async function sidesOf(flags: SideFlags, states: readonly string[]): Prom
     (since !== undefined || to !== '' || (from.length > 0 && until !== ''));
   if (!isSameSource) return [left, right];
   return [left, { names: left.names, state: { ...right.state, timeline: left.state.timeline } }];
+}
+
+/**
+ * Gives each `--wal-dir` to the side with its data directory. The other side may be a snapshot or
+ * another member, and must not be read with that WAL.
+ * @throws CommandFailure if it is not clear whose WAL a value is
+ */
+export async function withWalDirectories(
+  [left, right]: readonly [Side, Side],
+  walDirectories: readonly string[],
+): Promise<[Side, Side]> {
+  if (walDirectories.length === 0) return [left, right];
+  const members: string[] = [];
+  for (const name of new Set([...left.names, ...right.names])) {
+    const isDirectory = (await nodeFs.stat(name))?.isDirectory === true;
+    const isDataDirectory = isDirectory && (await nodeFs.stat(join(name, 'member'))) !== undefined;
+    if (isDataDirectory || (await memberFormOf(name)) !== undefined) members.push(name);
+  }
+  const places = await memberPlaces(members, walDirectories);
+  const withWal = (side: Side): Side => {
+    const own = places.filter(({ dataDirectory }) => side.names.includes(dataDirectory));
+    if (own.length > 1 && own.some(({ walDirectory }) => walDirectory !== undefined))
+      throw badArguments('with --wal-dir, --from takes only one data directory');
+    return { ...side, walDirectory: own[0]?.walDirectory };
+  };
+  return [withWal(left), withWal(right)];
 }
 
 /**

@@ -2,6 +2,7 @@
  * Tells the user what an answer may lack (its shortfalls, see `tools/sources/completeness.ts`), and
  * chooses the exit code for that. One table serves all commands that read keys.
  */
+import { printableMessage } from '../../base/shown-key.js';
 import type { Completeness, ShortfallKind } from '../../tools/sources/completeness.js';
 import { CommandFailure } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
@@ -28,6 +29,7 @@ const CONSEQUENCES: Record<ShortfallKind, Record<ReadPurpose, Consequence>> = {
   'stale-end': { state: 1, changes: 1, search: 2, diff: 2, write: 7 },
   'unusable-backup': { state: 'warn', changes: 1, search: 2, diff: 'warn', write: 'warn' },
   'missing-in-log': { state: 7, changes: 7, search: 2, diff: 2, write: 7 },
+  'stale-database': { state: 'warn', changes: 'warn', search: 'warn', diff: 'warn', write: 'warn' },
   caveat: { state: 'warn', changes: 'warn', search: 'warn', diff: 'warn', write: 'warn' },
   'lost-changes': { state: 'note', changes: 'own', search: 'note', diff: 'note', write: 'note' },
 };
@@ -46,7 +48,7 @@ export function printShortfalls(
   for (const { kind, text } of shortfalls) {
     const consequence = CONSEQUENCES[kind][purpose];
     if (consequence === 'own' || said.includes(text)) continue;
-    terminal.error(`${consequence === 'warn' ? 'Warning: ' : ''}${text}\n`);
+    terminal.error(`${consequence === 'warn' ? 'Warning: ' : ''}${printableMessage(text)}\n`);
   }
 }
 

@@ -5,7 +5,7 @@ import type { Terminal } from '../frame/terminal/terminal.js';
 
 /**
  * Returns the path of a source, for a command that reads a database as it is stored. A data
- * directory means its WAL too, so the user is warned if that has later changes.
+ * directory means its WAL too, so the user is warned if that has later changes, or is missing.
  */
 export async function databaseOnlyPath(
   source: Source,
@@ -13,9 +13,9 @@ export async function databaseOnlyPath(
 ): Promise<string> {
   const path = await source.path();
   if (!(await isDirectory(path))) return path;
-  const { lagWarning } = await import('../../tools/replay/examination/later-changes.js');
-  const warning = await lagWarning(nodeFs, path, undefined, source.name);
-  if (warning !== undefined) terminal.error(`${warning}\n`);
+  const { lagOf } = await import('../../tools/replay/examination/later-changes.js');
+  const lag = await lagOf(nodeFs, path, { name: source.name, readsWal: false });
+  if (lag !== undefined) terminal.error(`Warning: ${lag}\n`);
   return path;
 }
 

@@ -1,5 +1,5 @@
 import { keyBytes, keyText } from '../../base/bytes.js';
-import { prefixRange } from '../../tools/sources/source.js';
+import { ALL_KEYS, prefixRange } from '../../tools/sources/source.js';
 import { isExact } from '../../tools/sources/time/chronology.js';
 import {
   type Action,
@@ -10,6 +10,7 @@ import {
 import { standingOf } from '../../tools/write/actions/taken-back.js';
 import { wholeActions } from '../../tools/write/actions/whole-actions.js';
 import { actionFacts, briefFields, nameText } from '../read/action-lines.js';
+import { fieldsText } from '../read/fields-text.js';
 import type { Changes } from './changes.js';
 import type { ActionList, ShownAction } from './page/api.js';
 import type { Query } from './page/query.js';
@@ -44,7 +45,7 @@ export async function listActions(
     decoding,
     chronology,
     // A page that is limited to a prefix shows nothing of other keys.
-    range: prefix === '' ? undefined : prefixRange(keyBytes(prefix)),
+    range: prefix === '' ? ALL_KEYS : prefixRange(keyBytes(prefix)),
     revisions: list.changes.map(({ revision }) => revision),
     isWanted: isListed,
     memory: source.index.searched,
@@ -67,13 +68,13 @@ export async function listActions(
         revision: change.first,
         effect: change.effect === 'deleting' ? 'deleted' : change.effect,
         name: nameText(change.key, change.object, query.namespace || undefined),
-        fields: [briefFields(change, change.object), ...actionFacts(change)]
+        fields: [fieldsText(briefFields(change, change.object)), ...actionFacts(change)]
           .filter(Boolean)
           .join(', '),
       })),
       moreChanges: Math.max(0, shown.length - SHOWN.changes),
       isTakenBack,
-      takeBack: obstacle ? noTakeBack(obstacle) : takeBack.ofAction(action.runs),
+      takeBack: obstacle ? noTakeBack(obstacle) : takeBack.ofAction(action),
     });
   }
   return { actions, hasMore: (found?.actions.length ?? 0) > SHOWN.actions };

@@ -127,7 +127,7 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
     mayHaveOlder: source.mayHaveOlder,
     failure,
     damage: completeness.texts('damaged-file'),
-    missing: completeness.texts('stale-end', 'unusable-backup', 'missing-in-log'),
+    missing: completeness.texts('stale-end', 'unusable-backup', 'missing-in-log', 'stale-database'),
     notices: [
       ...notices,
       ...completeness.texts('caveat'),

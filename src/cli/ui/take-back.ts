@@ -1,9 +1,8 @@
 import { argumentText } from '../../base/argument-bytes.js';
 import { type KeyText, keyBytes } from '../../base/bytes.js';
 import { shellWord } from '../../base/shell-word.js';
-import { runsText } from '../../tools/write/actions/action.js';
+import { type Action, JOINED_BY_TIME_NOTE, runsText } from '../../tools/write/actions/action.js';
 import { OBSTACLES, type Obstacle } from '../../tools/write/actions/taken-back.js';
-import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import { revertWords } from '../../tools/write/undo.js';
 import type { Change, Span, TakeBack } from './page/api.js';
 
@@ -29,7 +28,7 @@ export interface TakeBackCommands {
     change: Pick<Change, 'key' | 'revision' | 'action' | 'gap'>,
     obstacle?: Obstacle,
   ): TakeBack;
-  ofAction(runs: readonly RevisionRun[]): TakeBack;
+  ofAction(action: Pick<Action, 'runs' | 'isJoinedByTime'>): TakeBack;
   /** Takes back all changes of a prefix in a span. Undefined if no single command can do that. */
   ofSpan(prefix: KeyText, span: Span, namespace?: string): TakeBack | undefined;
 }
@@ -74,9 +73,10 @@ export function inCluster(target: Target, sources: readonly string[]): TakeBackC
       if (gap !== undefined) words[1] = `--rev=${gap.from}..${gap.to}`;
       return takeBack(key, 'To revert it:', [...program, ...words]);
     },
-    ofAction(runs) {
+    ofAction({ runs, isJoinedByTime }) {
       const words = [...program, 'revert', `--rev=${runsText(runs)}`, '--merge', ...connection()];
-      return takeBack('', 'It keeps later changes, shows its plan and asks first:', words);
+      const doubt = isJoinedByTime ? `Note: ${JOINED_BY_TIME_NOTE}. ` : '';
+      return takeBack('', `${doubt}It keeps later changes, shows its plan and asks first:`, words);
     },
     ofSpan(prefix, { from, to }, namespace) {
       const selection = namespace ? [`--namespace=${namespace}`] : prefix ? [] : ['--all-keys'];
@@ -113,7 +113,7 @@ export function fromFile(target: Target, source: readonly string[]): TakeBackCom
       const text = 'To write the value from before this change into the running cluster:';
       return takeBack(key, text, [...program, 'undelete', ...flags, ...operand(key)]);
     },
-    ofAction: (runs) => inCluster(target, source).ofAction(runs),
+    ofAction: (action) => inCluster(target, source).ofAction(action),
     ofSpan: () => undefined,
   };
 }

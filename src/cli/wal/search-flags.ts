@@ -15,7 +15,7 @@ export const SEARCH_FLAGS = {
   key: valueFlag('string', '', 'entries that write this key'),
   prefix: prefixFlag('entries that write any key that begins with the given one'),
   value: valueFlag('string', '', 'entries that put a value which contains this text'),
-  user: valueFlag('string', '', 'entries for requests from this user'),
+  user: valueFlag('string', '', 'the requests and the logins of this user'),
   kind: valueFlag(
     'string',
     '',

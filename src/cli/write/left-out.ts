@@ -6,7 +6,7 @@ import { GrpcCode, RpcError } from '../../protocol/proto/errors.js';
 import { isJoined, sourceAt } from '../../tools/sources/abilities.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import { readChronology } from '../../tools/sources/time/read-chronology.js';
-import { titleOf } from '../../tools/write/actions/action.js';
+import { JOINED_BY_TIME_NOTE, titleOf } from '../../tools/write/actions/action.js';
 import type { Coverage } from '../../tools/write/actions/coverage.js';
 import { findLeftOut, type LeftOut } from '../../tools/write/actions/left-out.js';
 import { OBSTACLES } from '../../tools/write/actions/taken-back.js';
@@ -54,10 +54,11 @@ export async function tellLeftOut(
   const style = lineStyle(terminal, terminal.errorIsTerminal);
   for (const { action, leftOut, runs, obstacle } of found.partial.slice(-LISTED.actions)) {
     const command = takeBackCommand(runs, [...sourceFlags, ...connection]);
+    const doubt = action.isJoinedByTime ? `${JOINED_BY_TIME_NOTE}\n` : '';
     terminal.error(
       `Warning: "${shownText(titleOf(action))}" seems to include changes that are not selected:\n` +
         changeLines(leftOut, LISTED.changes, style) +
-        (obstacle ? `no undo: ${OBSTACLES[obstacle]}\n` : `to include it: ${command}\n`),
+        (obstacle ? `no undo: ${OBSTACLES[obstacle]}\n` : `to include it: ${command}\n${doubt}`),
     );
   }
   const more = found.partial.length - LISTED.actions;

@@ -27,6 +27,7 @@ import { agrees } from '../frame/terminal/prompt.js';
 import { planText, remarksText, reportObject } from '../kubernetes/restore-report.js';
 import { requireDecided } from '../kubernetes/selection-flags.js';
 import { briefFields, nameText } from '../read/action-lines.js';
+import { fieldsText } from '../read/fields-text.js';
 import { canOffer, offerLeftOut, type SelectedChanges, tellLeftOut } from './left-out.js';
 import { objectListeners } from './restore-objects.js';
 import { requireWritten } from './write-exit.js';
@@ -264,5 +265,5 @@ function stepLine(
   if (wanted === undefined) return `- ${name} is deleted\n`;
   if (previous === undefined) return `+ ${name} comes back\n`;
   const change = describeChange({ isDelete: false, keyValue: wanted, previous }, target);
-  return `~ ${name} ${briefFields(change, object) || 'is reset'}\n`;
+  return `~ ${name} ${fieldsText(briefFields(change, object)) || 'is reset'}\n`;
 }

@@ -13,6 +13,7 @@ import {
 } from '../../cli/frame/args/time-flags.js';
 import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { type NamedSelection, withNamedObject } from '../../cli/kubernetes/named-object.js';
 import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 import { documentText, rowWithObjects } from '../../cli/wal/entry-documents.js';
@@ -59,6 +60,9 @@ const EXIT_NOTHING = 1;
 /** Exit code after an error, as for grep. */
 const EXIT_TROUBLE = 2;
 
+const LEASE_NOTE = "--kind lease selects etcd's leases; --kind leases selects those of Kubernetes";
+const USER_NOTE = 'a WAL has no reads, and names users only while authentication is enabled';
+
 /** `wal grep`, which only etcdkit has: finds entries of a write-ahead log. */
 export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Finds the WAL entries that changed a key';
@@ -82,10 +86,13 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags } = input;
-    const keys = keysAfterSource(input, flags.from);
-    const format = this.requireFormat();
-    const request = requestOf(input, keys);
     const { terminal } = this;
+    const { selection, positionals } = objectsOf(input);
+    const keys = keysAfterSource({ ...input, positionals }, flags.from);
+    const format = this.requireFormat();
+    const request = requestOf(input, keys, selection);
+    if (selection !== undefined && flags.kind.includes('lease'))
+      terminal.error(`Note: ${LEASE_NOTE}\n`);
     const write = (content: string | Uint8Array) => this.write(content);
     try {
       const paths = logPaths(await this.openMembers(keys.rest), 'wal grep');
@@ -110,7 +117,9 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
         requireDecrypted(decoding);
         if (count > 0) return;
         const where = 'in the entries that were searched';
-        throw new NothingFound(EXIT_NOTHING, objects && nothingSelected(objects, where).message);
+        if (objects) throw new NothingFound(EXIT_NOTHING, nothingSelected(objects, where).message);
+        if (flags.user !== '') terminal.error(`Note: ${USER_NOTE}\n`);
+        throw new NothingFound(EXIT_NOTHING);
       });
     } catch (error) {
       throw grepFailure(error);
@@ -118,14 +127,34 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   }
 }
 
+/**
+ * `--kind` takes kinds of entries, such as `put`, and kinds of Kubernetes objects, such as `pod`. A
+ * word that can be both, such as `lease`, means entries.
+ */
+function isOfEntries(word: string): boolean {
+  return entryKindsOf(word).length > 0;
+}
+
+/**
+ * Returns the selected Kubernetes objects, and the other arguments. An object is named in the place
+ * of the key, which follows the source if that is an argument.
+ */
+function objectsOf({ flags, positionals }: ParsedArguments<typeof FLAGS>): NamedSelection {
+  const selection = selectionOf({
+    ...flags,
+    kind: flags.kind.filter((word) => !isOfEntries(word)),
+  });
+  const at = flags.from === '' ? Math.max(1, positionals.length - 1) : 0;
+  return withNamedObject(selection, positionals, at);
+}
+
 /** @throws CommandFailure if the flags are wrong */
-function requestOf({ flags, given }: ParsedArguments<typeof FLAGS>, keys: ChosenKeys): GrepRequest {
-  // `--kind` takes kinds of entries, such as `put`, and kinds of Kubernetes objects, such as `pod`.
-  // A word that can be both, such as `lease`, means entries.
-  const isOfEntries = (word: string) => entryKindsOf(word).length > 0;
+function requestOf(
+  { flags, given }: ParsedArguments<typeof FLAGS>,
+  keys: ChosenKeys,
+  selection: GrepRequest['selection'],
+): GrepRequest {
   const search = searchOf({ ...flags, kind: flags.kind.filter(isOfEntries).join() }, keys);
-  const objectKinds = flags.kind.filter((word) => !isOfEntries(word));
-  const selection = selectionOf({ ...flags, kind: objectKinds });
   const revisions = chosenRevisions(flags);
   requireAtMostOne(given, ['until', 'time']);
   const { since, until = momentOf(flags.time, '--time') } = periodOf(flags);

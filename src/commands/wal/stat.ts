@@ -66,7 +66,7 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
     await withLog(this.terminal, write, paths, flags, async (log, display) => {
       await display.outcomesOf(log);
       const { datedPeriod, chronologyOfEntries } = await import('../../tools/read/log-period.js');
-      const period = datedPeriod(await chronologyOfEntries(log.reader, {}));
+      const period = datedPeriod(await chronologyOfEntries(log, {}));
       const statistics = await logStatistics(nodeFs, log, {
         ...options,
         period,

@@ -1,12 +1,14 @@
 import { Deferred } from '../../base/deferred.js';
 import type { Clock, Timer } from '../../base/platform/time/clock.js';
 import { queueLimits } from '../../base/queue-limits.js';
+import { EXACT_MILLIS } from '../../base/time-span.js';
 import type { KnownRequest, PendingRequest } from '../apply/requests.js';
 
 const MEMBER_SHIFT = 48n;
 const TIME_SHIFT = 8n;
 const TIME_MASK = (1n << 40n) - 1n;
 const ID_MASK = (1n << 64n) - 1n;
+const HIGH_COUNTER = 128n;
 /** For this long, the ids of requests share one reading of the wall clock, in ms. */
 export const CLOCK_REUSE_MILLIS = 1;
 
@@ -252,6 +254,7 @@ export class RequestIdGenerator {
   readonly #prefix: bigint;
   readonly #wallMillis: () => number;
   #lastMillis = Number.NEGATIVE_INFINITY;
+  #wasBehind = false;
   /** The monotonic time until which {@link nextAt} does not read the wall clock again. */
   #freshUntil = Number.NEGATIVE_INFINITY;
   #next = 0n;
@@ -269,6 +272,13 @@ export class RequestIdGenerator {
       const earliest = this.#prefix | ((BigInt(millis) & TIME_MASK) << TIME_SHIFT);
       if (earliest > this.#next) this.#next = earliest;
     }
+    // Ids never go back, so they have a wrong time while the clock is behind an earlier reading.
+    // They then count on as etcd's do, in which no reader of the log sees a time: the counter
+    // overflows once, and is never low.
+    const isBehind = millis < this.#lastMillis - EXACT_MILLIS;
+    if (isBehind && !this.#wasBehind) this.#next += 1n << TIME_SHIFT;
+    if (isBehind) this.#next |= HIGH_COUNTER;
+    this.#wasBehind = isBehind;
     return this.#count();
   }
 

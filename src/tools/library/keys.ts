@@ -5,7 +5,7 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { diffQuestion } from '../read/diff-question.js';
 import { historyQuestion } from '../read/history-question.js';
 import { read } from '../read/read.js';
-import { requireSound } from '../sources/completeness.js';
+import { requireLastChanges, requireSound } from '../sources/completeness.js';
 import { openSource } from '../sources/open/open-source.js';
 import type { SourceRange } from '../sources/source.js';
 import { applyPlan } from '../write/apply-plan.js';
@@ -184,6 +184,7 @@ export async function planRestore(
   const [stored, cluster] = pairOf(from, into);
   if (cluster.client === undefined)
     throw new ToolError('invalid-argument', `${into.name} is not a cluster`);
+  await requireLastChanges(stored.source);
   const plan = await planKeyRestore({
     from: stored,
     into: cluster.source,

@@ -67,7 +67,12 @@ export function requireCurrent(
   { onNotice }: Pick<OpenOptions, 'onNotice'>,
 ): void {
   completeness.refuse('damaged-file');
-  for (const line of completeness.texts('unusable-backup', 'missing-in-log', 'caveat'))
+  for (const line of completeness.texts(
+    'unusable-backup',
+    'missing-in-log',
+    'stale-database',
+    'caveat',
+  ))
     onNotice?.(line);
   completeness.refuse('stale-end');
 }

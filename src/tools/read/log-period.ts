@@ -1,7 +1,10 @@
-import type { LogReader } from '../../storage/offline/log-reader.js';
+import { isVague } from '../../base/time-span.js';
+import type { LogOutcomes } from '../../member/replay/outcomes/log-outcomes.js';
 import type { EntryLog } from '../../storage/offline/merged-log.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
+import type { MemberLog } from '../replay/outcomes/member-log.js';
 import { loggedTimes } from '../sources/logged-times.js';
+import { recordOf } from '../sources/recorded-times.js';
 import { RevisionChooser } from '../sources/time/choose-revision.js';
 import { Chronology } from '../sources/time/chronology.js';
 import type { Moment } from '../sources/time/moment.js';
@@ -28,12 +31,12 @@ export interface PeriodOptions {
  * @throws ToolError if the log has no times
  */
 export async function entriesOfPeriod(
-  reader: LogReader,
+  log: MemberLog,
   { from, to }: Indexes,
   { since, until, decoding, onNotice }: PeriodOptions,
 ): Promise<Indexes> {
   if (since === undefined && until === undefined) return { from, to };
-  const chronology = await chronologyOfEntries(reader, decoding);
+  const chronology = await chronologyOfEntries(log, decoding);
   const chooser = new RevisionChooser('the log', chronology, 0, 'log position');
   const [start, end] = [since, until].map((moment) => moment && chooser.around(moment));
   for (const note of chooser.notes) onNotice(`Warning: ${note}`);
@@ -43,28 +46,29 @@ export async function entriesOfPeriod(
   return { from: Math.max(from, start ? start.low + 1 : 0), to: Math.min(to, end?.high ?? to) };
 }
 
-/** Returns when the requests of a WAL were sent. Their indexes take the place of revisions. */
+/**
+ * Returns when the requests of a WAL were sent. Their indexes take the place of revisions.
+ * @param part some of the entries, with their outcomes. Default: all.
+ */
 export async function chronologyOfEntries(
-  reader: EntryLog,
+  log: MemberLog,
   decoding: DecodeOptions,
+  part?: { readonly entries: EntryLog; readonly outcomes: LogOutcomes },
 ): Promise<Chronology> {
-  const positionOf = ({ index }: { readonly index: number }) => index;
-  const [requests, leases] = await loggedTimes(reader, {
-    positionOf,
+  const reader = part?.entries ?? log.reader;
+  const { requests, record, leases } = await loggedTimes(reader, {
+    positionOf: ({ index }) => index,
+    recordedTimeOf: await recordOf(log, part?.outcomes),
     datesRequests: true,
     decoding,
   });
-  // There are two kinds of evidence. etcdkit puts the exact time into the id of each request. The
-  // Lease objects of Kubernetes record when they were renewed, which gives only estimates. So the
-  // Leases are used only for the entries before the first exact time, which etcd wrote before the
-  // member was switched to etcdkit.
-  const firstExact = requests?.spans[0]?.first ?? Number.POSITIVE_INFINITY;
-  const earlier = leases && {
-    ...leases,
-    spans: leases.spans.filter(({ last }) => last < firstExact),
-  };
-  const evidence = [requests, earlier].filter((each) => each !== undefined);
-  return new Chronology(evidence, reader.outline.lastIndex);
+  // etcdkit has exact times. The Lease objects of Kubernetes record when they were renewed, which
+  // gives only estimates. So the Leases are used only for the entries before the first exact time,
+  // which etcd wrote before the member was switched to etcdkit.
+  const exact = [requests.spans[0], record.spans.find((span) => !isVague(span))];
+  const firstExact = Math.min(...exact.map((span) => span?.first ?? Number.POSITIVE_INFINITY));
+  const earlier = { ...leases, spans: leases.spans.filter(({ last }) => last < firstExact) };
+  return new Chronology([requests, record, earlier], reader.outline.lastIndex);
 }
 
 /** The first and the last entry whose times are known. */

@@ -6,7 +6,11 @@
 import { FROM_KEY_END } from '../../base/key-range.js';
 import { type ReadRange, scanKeys } from '../../client/key-scan.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
-import { RangeRequest, type RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import {
+  RangeRequest,
+  type RangeResponse,
+  RangeRequest_SortOrder as SortOrder,
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { answerRange } from '../../protocol/proto/requests/range-answer.js';
 import { limitOf, passesFilters, sortingOf } from '../../protocol/proto/requests/range-rules.js';
@@ -64,7 +68,10 @@ export function rangeQuestion(options: RangeQuestionOptions): Question<RangeResp
       const served =
         isLive && !selection ? await serve(options, source, request, header) : undefined;
       const state = { source, revision: request.revision || (header?.revision ?? 0) };
-      yield served ?? { header, ...(await answerRange(keysOf(state, request, options), request)) };
+      // Without an order, a server sorts only the first keys by name (`fetchLimitOf`). All keys are
+      // read here anyway, so the limit applies to the sorted whole.
+      const sorted = { ...request, sortOrder: request.sortOrder || SortOrder.ASCEND };
+      yield served ?? { header, ...(await answerRange(keysOf(state, request, options), sorted)) };
     },
   };
 }

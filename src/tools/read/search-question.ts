@@ -5,15 +5,10 @@
 import { matchesContent } from '../decoding/content-match.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { requireKnownKinds } from '../decoding/selection-matches.js';
-import { isJoined } from '../sources/abilities.js';
+import { hasLog, isJoined } from '../sources/abilities.js';
 import { lossesIn, spanText } from '../sources/gaps.js';
 import { selectKeys } from '../sources/selected-objects.js';
-import {
-  type KeySource,
-  prefixRange,
-  type SourceRange,
-  type SourceRevisions,
-} from '../sources/source.js';
+import { type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
 import type { Moment } from '../sources/time/moment.js';
 import {
   firstRevision,
@@ -59,6 +54,8 @@ export function searchQuestion(
       const end = searchesHistory && isJoined(source) ? wanted.state.revision : undefined;
       const revision = end ?? (await pastRevision(source, wanted, times));
       const from = await firstRevision(source, since, times);
+      // A search for a leaked value must find what a compaction has left in the WAL.
+      if (searchesHistory && since === undefined && hasLog(source)) await source.supplement();
       const whole = { ...options, revision, history: searchesHistory ? { from } : undefined };
       let matches = 0;
       for (const each of selection ? await searchesOf(source, selection, whole) : [whole]) {
@@ -68,20 +65,23 @@ export function searchQuestion(
           yield recent;
         }
       }
-      const lost = searchesHistory ? lostVersions(await source.revisions(), from, revision) : [];
+      const lost = searchesHistory ? await lostVersions(source, from, revision) : [];
       for (const text of lost) report({ kind: 'lost-changes', text });
       return { matches };
     },
   };
 }
 
-function lostVersions(revisions: SourceRevisions, from: number, to = revisions.current): string[] {
-  const { compacted } = revisions;
-  const gaps = lossesIn(revisions, from, to).map(
+async function lostVersions(source: KeySource, from: number, to?: number): Promise<string[]> {
+  const revisions = await source.revisions();
+  const { compacted, current } = revisions;
+  const gaps = lossesIn(revisions, from, to ?? current).map(
     (gap) => `versions that began and ended within ${spanText(gap)} are in no backup`,
   );
   if (compacted <= from) return gaps;
-  return [`versions that ended before revision ${compacted} are compacted`, ...gaps];
+  // The first requests of a purged WAL have no known revision, but their values are there.
+  const more = hasLog(source) ? '; "wal grep --value" searches all requests that the WAL has' : '';
+  return [`versions that ended before revision ${compacted} are compacted${more}`, ...gaps];
 }
 
 /** Narrows a search to some Kubernetes objects. */

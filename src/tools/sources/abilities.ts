@@ -69,6 +69,13 @@ export interface LoggedSource extends ExtensibleSource {
    * not show, for example, a key that was last written at 400.
    */
   isUncertain(range: SourceRange, revision: number): Promise<boolean>;
+  /** The member's database alone, if there is one. Reading it never reads the log. */
+  readonly database: KeySource | undefined;
+  /**
+   * Like `extend`, for a question that the database answers by itself. The log only adds to that
+   * answer, so what the log lacks is a caveat, and does not make the answer incomplete.
+   */
+  supplement(): Promise<void>;
 }
 
 /** The timeline that a history follows. */

@@ -17,6 +17,8 @@ const SHORTFALL_KINDS = [
   'unusable-backup',
   // A write-ahead log lacks some changes, or does not show what some of its requests did.
   'missing-in-log',
+  // A data directory's WAL is missing or cannot be applied, so its database may be out of date.
+  'stale-database',
   // Something may be missing, but that is unlikely or may be intended. For example, the newest file
   // of changes is gone, and a user may have removed it on purpose.
   'caveat',
@@ -110,4 +112,20 @@ export async function requireSound(source: CheckedSource): Promise<void> {
  */
 export function mayLackKeys(source: CheckedSource): boolean {
   return Completeness.soFar(source).has('stale-end', 'missing-in-log');
+}
+
+/**
+ * Keeps outdated values from being written. Call it before the latest state of a source is copied
+ * into a cluster.
+ * @throws ToolError if the source is a data directory whose database may lack the last changes
+ */
+export async function requireLastChanges(
+  source: CheckedSource & { revisions(): Promise<{ readonly current: number }> },
+): Promise<void> {
+  const [text] = Completeness.soFar(source).texts('stale-database');
+  if (text === undefined) return;
+  const { current } = await source.revisions();
+  throw new ToolError('failed', `nothing was written: ${text}`, {
+    hint: `--rev ${current} takes the keys as the database has them`,
+  });
 }

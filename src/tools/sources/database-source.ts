@@ -77,6 +77,8 @@ interface Index {
 export class DatabaseSource implements UnsortedSource {
   readonly kind = 'database';
   readonly name: string;
+  /** Set by whoever opens a member's database that may lack the last changes of its WAL. */
+  lag: Shortfall | undefined;
   readonly #options: DatabaseSourceOptions;
   #scope: RangeBounds;
   readonly #database: ReadableDatabase;
@@ -106,9 +108,10 @@ export class DatabaseSource implements UnsortedSource {
 
   shortfalls(): Shortfall[] {
     const { path, original = path } = this.#options;
-    return this.#database.damage.map((each) =>
+    const damage = this.#database.damage.map((each) =>
       damageShortfall(each.file === path ? { ...each, file: original } : each),
     );
+    return this.lag === undefined ? damage : [...damage, this.lag];
   }
 
   async checked(): Promise<void> {

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { errorMessage } from '../../base/errors.js';
 import { isSystemError } from '../../base/platform/errno.js';
 import { boundsOf, isOneKey, overlap, type RangeBounds } from '../../base/range-bounds.js';
 import type { TimeEvidence } from '../../base/time-span.js';
@@ -7,14 +8,16 @@ import { etcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { isComplete } from '../../storage/offline/log-outline.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
+import { isMemberFileError } from '../files/members/member-file-error.js';
 import { MemberLog } from '../replay/outcomes/member-log.js';
 import { writeHistory } from '../replay/state/replayed-file.js';
 import type { LoggedSource, UnsortedSource } from './abilities.js';
 import type { Shortfall } from './completeness.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
 import { type Uncertainty, writeLoggedRows } from './logged-rows.js';
-import { loggedTimes, recordedTimes } from './logged-times.js';
+import { loggedTimes } from './logged-times.js';
 import { loggedLeases, loggedOrigins } from './logged-writes.js';
+import { recordedTimes } from './recorded-times.js';
 import {
   ALL_KEYS,
   type ChangesRequest,
@@ -56,13 +59,17 @@ export class LogSource implements LoggedSource, UnsortedSource {
   readonly kind = 'database';
   readonly name: string;
   readonly #options: LogSourceOptions;
-  readonly #stored: DatabaseSource | undefined;
+  readonly database: DatabaseSource | undefined;
   /** Lines for the user about what the answers so far may lack. */
   readonly #missing = new Set<string>();
   /**
    * A line for the user about a limit of the log that does not make the answer count as incomplete.
    */
   #caveat: string | undefined;
+  /** See {@link supplement}. */
+  #isSupplement = false;
+  /** The last result of {@link origins}, which costs a pass over the log. */
+  #origins: { range: SourceRange; found: Promise<ReadonlyMap<number, RequestOrigin>> } | undefined;
   /**
    * Every history that was rebuilt, to be closed. There can be more than one, because a history has
    * only the keys of the scope, and is rebuilt for all keys after `liftScope`.
@@ -79,7 +86,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
   constructor(options: LogSourceOptions, stored: DatabaseSource | undefined) {
     this.name = options.name ?? options.path;
     this.#options = options;
-    this.#stored = stored;
+    this.database = stored;
     this.#scope = options.scope ?? ALL_KEYS;
   }
 
@@ -88,32 +95,48 @@ export class LogSource implements LoggedSource, UnsortedSource {
    * @throws ToolError if there is no database, and the log does not begin with the first entry
    */
   async extend(revision = 0): Promise<void> {
-    const end = (await this.#stored?.revisions())?.compacted ?? Number.POSITIVE_INFINITY;
+    const end = (await this.database?.revisions())?.compacted ?? Number.POSITIVE_INFINITY;
     if (end <= revision) return;
     const log = await this.#openLog();
     const { beginsEmpty, firstClearRevision } = await log.outcomes();
     const first = beginsEmpty ? 0 : firstClearRevision;
     if (first < end) this.#logRange = { first, end };
-    if (this.#stored !== undefined || beginsEmpty) return;
+    if (this.database !== undefined || beginsEmpty) return;
     const start = 'the WAL does not begin with the first entry of its cluster';
     throw new ToolError('failed', `${this.name}: ${start}, and the database is missing`, {
       hint: 'name the data directory, and this WAL with --wal-dir; "wal grep" shows the entries without it',
     });
   }
 
+  async supplement(): Promise<void> {
+    if (this.#logRange !== undefined) return;
+    this.#isSupplement = true;
+    try {
+      await this.extend();
+      if (this.#logRange !== undefined) await this.#openRebuilt();
+    } catch (error) {
+      if (!isMemberFileError(error) && !(error instanceof ToolError)) throw error;
+      this.#logRange = undefined;
+      this.#missing.add(
+        `the WAL may have compacted changes, but is not read: ${errorMessage(error)}`,
+      );
+    }
+  }
+
   shortfalls(): Shortfall[] {
-    const found = this.#stored?.shortfalls() ?? [];
-    for (const text of this.#missing) found.push({ kind: 'missing-in-log', text });
+    const found = this.database?.shortfalls() ?? [];
+    const kind = this.#isSupplement ? 'caveat' : 'missing-in-log';
+    for (const text of this.#missing) found.push({ kind, text });
     if (this.#caveat !== undefined) found.push({ kind: 'caveat', text: this.#caveat });
     return found;
   }
 
   async checked(): Promise<void> {
-    await this.#stored?.checked();
+    await this.database?.checked();
   }
 
   async revisions(): Promise<SourceRevisions> {
-    const stored = await this.#stored?.revisions();
+    const stored = await this.database?.revisions();
     const current = stored?.current ?? (await this.#openRebuilt()).revision;
     // A running member may have compacted further since `extend`. The revisions from the log then
     // no longer reach those of the database, and are not offered.
@@ -122,7 +145,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
   }
 
   async identity(): Promise<SourceIdentity> {
-    if (this.#stored !== undefined) return this.#stored.identity();
+    if (this.database !== undefined) return this.database.identity();
     const { clusterId, memberId } = (await this.#openLog()).reader.outline.identity;
     return clusterId === 0n ? {} : { clusterId, members: [memberId] };
   }
@@ -181,7 +204,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
     }
     const rest =
       logRange === undefined ? request : { ...request, from: Math.max(from, logRange.end + 1) };
-    yield* this.#stored?.changes(rest) ?? [];
+    yield* this.database?.changes(rest) ?? [];
   }
 
   async origins(range: SourceRange): Promise<ReadonlyMap<number, RequestOrigin>> {
@@ -190,7 +213,8 @@ export class LogSource implements LoggedSource, UnsortedSource {
     const { faults } = log.limits();
     for (const line of faults) this.#missing.add(line);
     if (faults.length > 0) this.#missing.add('so some changes may lack their user and time');
-    return loggedOrigins(log, range);
+    if (this.#origins?.range !== range) this.#origins = { range, found: loggedOrigins(log, range) };
+    return this.#origins.found;
   }
 
   async *times(revisions: SourceRevisions, request: TimesRequest): AsyncGenerator<TimeEvidence> {
@@ -200,24 +224,25 @@ export class LogSource implements LoggedSource, UnsortedSource {
     if (log !== undefined) {
       const outcomes = await log.outcomes();
       const { decoding } = request;
-      yield* await loggedTimes(log.reader, {
+      const { requests, leases } = await loggedTimes(log.reader, {
         positionOf: (entry) => outcomes.of(entry).revision,
         datesRevisions: true,
         decoding,
       });
+      yield* [requests, leases];
     }
-    yield* this.#stored?.times(revisions, request) ?? [];
+    yield* this.database?.times(revisions, request) ?? [];
   }
 
   async leaseSeconds(id: bigint): Promise<number | undefined> {
-    const stored = await this.#stored?.leaseSeconds(id);
+    const stored = await this.database?.leaseSeconds(id);
     if (stored !== undefined || this.#logRange === undefined) return stored;
     this.#leases ??= this.#openLog().then(loggedLeases);
     return (await this.#leases).get(id);
   }
 
   liftScope(): void {
-    this.#stored?.liftScope();
+    this.database?.liftScope();
     if (this.#scope === ALL_KEYS) return;
     this.#scope = ALL_KEYS;
     this.#rebuilt = undefined;
@@ -228,7 +253,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
     for (const rebuilt of this.#allRebuilt)
       await (await rebuilt.catch(() => undefined))?.source.close();
     await (await this.#log?.catch(() => undefined))?.close();
-    await this.#stored?.close();
+    await this.database?.close();
   }
 
   /**
@@ -243,10 +268,10 @@ export class LogSource implements LoggedSource, UnsortedSource {
     const logRange = this.#logRange;
     const wanted = revision ?? Number.MAX_SAFE_INTEGER;
     if (logRange === undefined || wanted >= logRange.end)
-      return [this.#stored as DatabaseSource, revision];
+      return [this.database as DatabaseSource, revision];
     if (wanted < logRange.first) throw etcdError('Compacted');
     const rebuilt = await this.#openRebuilt();
-    if (this.#stored === undefined && (revision ?? 0) > rebuilt.revision)
+    if (this.database === undefined && (revision ?? 0) > rebuilt.revision)
       throw etcdError('FutureRev');
     if (range !== undefined) {
       const keys = boundsOf(range);
@@ -325,8 +350,8 @@ export class LogSource implements LoggedSource, UnsortedSource {
     const { outline } = log.reader;
     const end = this.#logRange?.end ?? 0;
     await fs.makeDirectory(directory, { mode: 0o700 });
-    const reachesDatabase = this.#stored === undefined || outcomes.revisions.last.high >= end;
-    const stored = this.#stored && { source: this.#stored, revision: end };
+    const reachesDatabase = this.database === undefined || outcomes.revisions.last.high >= end;
+    const stored = this.database && { source: this.database, revision: end };
     let built = await writeLoggedRows({ fs, directory, outcomes, scope, stored });
     const isWhole = outcomes.beginsEmpty && isComplete(outline) && outline.gaps.length === 0;
     // A log that is whole from the first entry on can be applied with the server's own code, which

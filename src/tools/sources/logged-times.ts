@@ -1,15 +1,12 @@
-import { join } from 'node:path';
-import { isSystemError } from '../../base/platform/errno.js';
-import type { Fs } from '../../base/platform/files/fs.js';
-import { readWhole } from '../../base/platform/files/whole-file.js';
 import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../base/time-span.js';
 import { loggedRequestOf, operationOf } from '../../member/replay/outcomes/logged-request.js';
 import { forEachWrite, type Operation, writeOf } from '../../protocol/proto/requests/writes.js';
 import type { LogEntry, LogReader } from '../../storage/offline/log-reader.js';
-import { RevisionTimes, TIMES_FILE } from '../../storage/revision-times.js';
+import { RevisionTimes } from '../../storage/revision-times.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import { LeaseClocks } from '../decoding/lease-clocks.js';
 import { timeOf } from './logged-writes.js';
+import { isAheadOf, RECORD_NAME, type RecordedTimeOf } from './recorded-times.js';
 
 /*
  * Finds evidence in a member's files for when its revisions or log entries were made;
@@ -38,24 +35,10 @@ const MAX_UNDECIDED = 1000;
 /** Maximum number of Leases whose last renewal is kept until its revision is known. */
 const MAX_RENEWALS = 1000;
 
-/**
- * Returns the times that an etcdkit member has recorded in its data directory, if there are any.
- */
-export async function recordedTimes(fs: Fs, dataDirectory: string): Promise<TimeEvidence> {
-  const name = "the member's record";
-  try {
-    const file = await readWhole(fs, join(dataDirectory, 'member', TIMES_FILE));
-    return { name, spans: RevisionTimes.decode(file).after(0) };
-  } catch (error) {
-    if (!isSystemError(error)) throw error;
-    const isAbsent = error.code === 'ENOENT' || error.code === 'ENOTDIR';
-    return { name, spans: [], notes: isAbsent ? [] : [`${name} is not used: ${error.message}`] };
-  }
-}
-
 export interface LoggedTimesOptions {
   /** Returns an entry's position in the chronology: the revision that it made, or its index. */
   readonly positionOf: (entry: LogEntry) => number | undefined;
+  readonly recordedTimeOf?: RecordedTimeOf | undefined;
   /**
    * Whether the caller wants to know when requests were sent. Otherwise it wants to know when they
    * took effect, which may be up to a second later.
@@ -77,16 +60,29 @@ interface Sender {
   readonly counterResets: number;
   /** The times in the ids of requests, which are held back until they are known to be real. */
   readonly undecided: TimeSpan[];
+  /**
+   * Whether its ids are known to be ahead of the clock. They never go back, so after the clock has
+   * been set back they keep the wrong time until it reaches that again.
+   */
+  isAhead?: boolean | undefined;
 }
 
-/**
- * Returns the evidence for times in a log: first that from the ids of etcdkit's requests, then that
- * from Kubernetes' Leases.
- */
+interface LoggedTimes {
+  /** From the ids of etcdkit's requests. */
+  readonly requests: TimeEvidence;
+  /** From `recordedTimeOf`, for the entries whose ids have no time, or a wrong one. */
+  readonly record: TimeEvidence;
+  /** From Kubernetes' Leases. */
+  readonly leases: TimeEvidence;
+}
+
+/** Returns the evidence for times in a log. */
 export async function loggedTimes(
   reader: Pick<LogReader, 'entries'>,
-  { positionOf, datesRequests = false, datesRevisions = false, decoding }: LoggedTimesOptions,
-): Promise<TimeEvidence[]> {
+  options: LoggedTimesOptions,
+): Promise<LoggedTimes> {
+  const { positionOf, recordedTimeOf, datesRequests, datesRevisions, decoding } = options;
+  const record = new RevisionTimes();
   const clocks = new LeaseClocks(decoding);
   const renewals = new ConditionalRenewals(clocks);
   const requestTimes = new RequestIdTimes();
@@ -105,12 +101,26 @@ export async function loggedTimes(
       return;
     }
     const span = { first, last: first, notBefore: sent, notAfter: sent + maxDelayMillis };
-    requestTimes.see(logged.id, isStart, span);
+    const recorded = recordedTimeOf?.(entry);
+    const isDated = requestTimes.see(logged.id, isStart, span, recorded);
+    if (recorded !== undefined && !isDated) append(record, { ...recorded, first, last: first });
     forEachWrite(operationOf(logged), (write) => {
       if (write.kind === 'put' && write.value) clocks.see(write.key, write.value, first);
     });
   });
-  return [{ name: 'the requests in the log', spans: requestTimes.spans() }, clocks.evidence()];
+  return {
+    requests: { name: 'the requests in the log', spans: requestTimes.spans() },
+    record: { name: RECORD_NAME, spans: record.after(0) },
+    leases: clocks.evidence(),
+  };
+}
+
+/** Adds a span to the end, or joins it with the last one if both have the same times. */
+function append(times: RevisionTimes, span: TimeSpan): void {
+  const { latest } = times;
+  const isSame = latest?.notBefore === span.notBefore && latest.notAfter === span.notAfter;
+  if (isSame && span.last > latest.last) times.extend(span.last, span.notAfter);
+  else if (span.first > (latest?.last ?? 0)) times.put(span);
 }
 
 /**
@@ -126,25 +136,25 @@ class RequestIdTimes {
    * @param isStart whether the member has just started. etcd, too, resets its counter then, so the
    *   resets are counted from the beginning.
    * @param span the position of the request with the time in its id, if it has a position
+   * @param recorded when the member has applied it, which overrules the time in the id
+   * @returns whether the time in the id is used
    */
-  see(id: bigint, isStart: boolean, span: TimeSpan | undefined): void {
+  see(id: bigint, isStart: boolean, span: TimeSpan | undefined, recorded?: TimeSpan): boolean {
     const member = id >> 48n;
     const sender = senderAfter(isStart ? undefined : this.#senders.get(member), id);
     this.#senders.set(member, sender);
+    const sent = span?.notBefore ?? 0;
+    if (recorded !== undefined) sender.isAhead = isAheadOf(recorded, sent);
+    const isBehind = recorded !== undefined && sent < recorded.notBefore - EXACT_MILLIS;
+    if (sender.isAhead || isBehind) return false;
     if (span !== undefined && sender.undecided.length < MAX_UNDECIDED) sender.undecided.push(span);
-    if (sender.counterResets < MIN_COUNTER_RESETS) return;
-    for (const confirmed of sender.undecided.splice(0)) this.#add(confirmed);
+    if (sender.counterResets < MIN_COUNTER_RESETS) return false;
+    for (const confirmed of sender.undecided.splice(0)) append(this.#times, confirmed);
+    return true;
   }
 
   spans(): readonly TimeSpan[] {
     return this.#times.after(0);
-  }
-
-  #add(span: TimeSpan): void {
-    const { latest } = this.#times;
-    if (latest?.notBefore === span.notBefore && span.last > latest.last)
-      this.#times.extend(span.last, span.notAfter);
-    else if (span.first > (latest?.last ?? 0)) this.#times.put(span);
   }
 }
 

@@ -10,6 +10,7 @@ import type { Outcome } from '../../member/replay/outcomes/outcome.js';
 import { decodeInternalRaftRequest } from '../../protocol/proto/hot/internal-request.js';
 import { forEachWrite, keysOf } from '../../protocol/proto/requests/writes.js';
 import type { MemberLog } from '../replay/outcomes/member-log.js';
+import { isAheadOf, recordOf } from './recorded-times.js';
 import type { RequestOrigin, SourceRange } from './source.js';
 
 /*
@@ -35,6 +36,7 @@ export async function loggedOrigins(
   range: SourceRange,
 ): Promise<Map<number, RequestOrigin>> {
   const outcomes = await log.outcomes();
+  const recordedTimeOf = await recordOf(log);
   const wanted = boundsOf(range);
   const origins = new LatestEntries<number, RequestOrigin>();
   const leases = new LatestEntries<bigint, number>();
@@ -60,10 +62,11 @@ export async function loggedOrigins(
     // not show that a person did it, and no user is reported.
     const mayBeExpiry = endedLease !== undefined && header?.username === 'root';
     const seconds = leases.map.get(lease);
+    const sent = timeOf(id);
     origins.add(revision, {
       index: entry.index,
       user: mayBeExpiry ? '' : (header?.username ?? ''),
-      notBefore: timeOf(id),
+      notBefore: isAheadOf(recordedTimeOf?.(entry), sent ?? 0) ? undefined : sent,
       ...(seconds === undefined ? {} : { grant: { id: lease, seconds } }),
       ...(endedLease === undefined ? {} : { endedLease }),
       ...(deletedRanges.length === 0 ? {} : { deletedRanges }),

@@ -7,7 +7,8 @@ import {
   databasePath,
   UndecidedDatabaseError,
 } from '../files/database/database.js';
-import { lagWarning, writeCaughtUp } from '../replay/examination/later-changes.js';
+import { lagOf, writeCaughtUp } from '../replay/examination/later-changes.js';
+import type { Shortfall } from './completeness.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
 import { LogSource } from './log-source.js';
 import type { KeySource } from './source.js';
@@ -22,7 +23,9 @@ export interface FileSourceOptions extends DatabaseSourceOptions {
    * A revision that the caller will read. If the database has compacted it, the log is read too.
    */
   readonly revision?: number | undefined;
-  /** Gets a warning if a stopped member's WAL has later changes than the source. */
+  /** The last revision that the caller will read. Default: `revision`, or else the latest one. */
+  readonly lastRevision?: number | undefined;
+  /** Gets a warning about the changes that were taken from a stopped member's WAL. */
   readonly onLag?: ((warning: string) => void) | undefined;
 }
 
@@ -40,24 +43,18 @@ export async function openFiles(options: FileSourceOptions): Promise<KeySource> 
   const { fs, path, walDirectory, revision = Number.POSITIVE_INFINITY } = options;
   const files =
     walDirectory === undefined ? await logAt(fs, path) : await findLog(fs, walDirectory);
-  if (files === undefined) {
-    await warnOfLag(options);
-    return DatabaseSource.open(options);
-  }
+  if (files === undefined) return openAsStored(options, path);
   const pathIsLog = walDirectory === undefined && (!files.isWhole || files.directory === path);
   const isLogNamed = pathIsLog || walDirectory !== undefined;
   const directory = walDirectory === undefined ? files.dataDirectory : path;
   const file = directory === undefined ? undefined : await databaseIn(fs, directory, walDirectory);
   const dataDirectory = file === undefined ? undefined : directory;
-  const caughtUp =
-    dataDirectory === undefined
+  const stored =
+    dataDirectory === undefined || file === undefined
       ? undefined
-      : await caughtUpDatabase(options, dataDirectory, files, isLogNamed);
-  // Only the WAL decides between two databases, and the directory may not have it.
-  const database = caughtUp ?? (walDirectory === undefined ? dataDirectory : file);
-  const stored = database && (await DatabaseSource.open({ ...options, path: database }));
+      : await openMemberDatabase(options, { dataDirectory, file }, files, isLogNamed);
   const log = walDirectory ?? path;
-  const source = new LogSource({ ...options, log, dataDirectory }, stored || undefined);
+  const source = new LogSource({ ...options, log, dataDirectory }, stored);
   try {
     const needsLog = !stored || isLogNamed || revision < (await stored.revisions()).compacted;
     if (needsLog) await source.extend();
@@ -69,29 +66,55 @@ export async function openFiles(options: FileSourceOptions): Promise<KeySource> 
 }
 
 /**
- * A member's database may lag behind its log. Returns the path of a temporary copy with the missing
- * changes, or undefined if no copy was written.
+ * A member's database may lag behind its log. If so, a temporary copy with the missing changes is
+ * opened in its place.
  */
-async function caughtUpDatabase(
+async function openMemberDatabase(
   options: FileSourceOptions,
-  dataDirectory: string,
+  { dataDirectory, file }: { readonly dataDirectory: string; readonly file: string },
   { isWhole, directory }: LogFiles,
   isLogNamed: boolean,
-): Promise<string | undefined> {
-  const { fs, temporary, onLag } = options;
+): Promise<DatabaseSource> {
+  const { fs, temporary, walDirectory, onLag } = options;
   const copy = join(temporary, 'caught-up');
   const caughtUp = isWhole
     ? await writeCaughtUp(fs, { dataDirectory, walDirectory: directory }, copy, isLogNamed)
     : undefined;
-  if (caughtUp === undefined) await warnOfLag(options);
-  else if (caughtUp.warning !== undefined) onLag?.(caughtUp.warning);
-  return caughtUp?.path;
+  // Only the WAL decides between two databases, and the directory may not have it.
+  const own = walDirectory === undefined ? dataDirectory : file;
+  if (caughtUp === undefined) return openAsStored(options, own);
+  if (caughtUp.warning !== undefined) onLag?.(caughtUp.warning);
+  return DatabaseSource.open({ ...options, path: caughtUp.path ?? own });
 }
 
-async function warnOfLag({ fs, path, walDirectory, onLag }: FileSourceOptions): Promise<void> {
-  if (onLag === undefined) return;
-  const warning = await lagWarning(fs, path, walDirectory);
-  if (warning !== undefined) onLag(warning);
+/** Opens a database without the changes of a WAL. A state that it has is right all the same. */
+async function openAsStored(options: FileSourceOptions, path: string): Promise<DatabaseSource> {
+  const { revision = Number.POSITIVE_INFINITY, lastRevision = revision } = options;
+  const source = await DatabaseSource.open({ ...options, path });
+  try {
+    const readsEnd = lastRevision === Infinity || lastRevision > (await source.revisions()).current;
+    source.lag = readsEnd ? await lagShortfall(options) : undefined;
+    return source;
+  } catch (error) {
+    await source.close();
+    throw error;
+  }
+}
+
+/** Returns why a database that is read without a WAL may lack the last changes, if it may. */
+export async function lagShortfall({
+  fs,
+  path,
+  name,
+  walDirectory,
+}: Pick<FileSourceOptions, 'fs' | 'path' | 'name' | 'walDirectory'>): Promise<
+  Shortfall | undefined
+> {
+  const text = await lagOf(fs, path, { walDirectory, name, readsWal: true });
+  if (text === undefined) return undefined;
+  // Whoever names the file has chosen the database as it is.
+  const isFile = (await fs.stat(path))?.isDirectory !== true;
+  return { kind: isFile ? 'caveat' : 'stale-database', text };
 }
 
 /** Returns the log that a path is or contains; undefined if there is none that can be read. */

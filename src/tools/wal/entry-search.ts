@@ -60,7 +60,7 @@ export interface EntrySearch {
   readonly objects?: ObjectSelector | undefined;
   /** Matches entries that put a value which contains these bytes. */
   readonly value?: Buffer | undefined;
-  /** The user who sent the request. */
+  /** The user who sent the request, or who logs in with it. */
   readonly user?: string | undefined;
   /** A subset of {@link SEARCH_KINDS}. An empty list matches all kinds. */
   readonly kinds: readonly string[];
@@ -100,6 +100,8 @@ function isRequestName(name: string): boolean {
 }
 
 function userOf(request: DecodedMessage): string {
+  const login = messageOf(request, 'authenticate');
+  if (login !== undefined) return bytesOf(login, 'name').toString();
   const header = messageOf(request, 'header');
   return header === undefined ? '' : bytesOf(header, 'username').toString();
 }

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { operation } from '../../../src/client/transactions.js';
 import { openPage } from '../past/page.js';
 import { output } from '../time/support.js';
 import { startScene } from './support.js';
@@ -55,4 +56,30 @@ it('the other keys of an ended lease are named without a command', async () => {
   await client.lease.revoke(await hold('pg1', '/db/a', '/db/b'));
   const { stderr } = await run('undelete /db/a --without-leases');
   expect(stderr).toContain('- /db/b\nno undo: the lease has ended\n');
+});
+
+it('an undo says that its writer is unknown, unless a lease or one revision ties its changes', async () => {
+  const { scene, client, hold, pause, run } = await leasedScene();
+  const noteFor = async (prefix: string) => {
+    const records = await output(run(`history ${prefix} --prefix --actions -w=jsonl`));
+    const text = await output(run(`history ${prefix} --prefix --actions`));
+    const ask = await openPage([scene.endpoint], client);
+    const [newest] = (await ask('actions', { from: '4' })).actions;
+    const note = 'several revisions whose writer is unknown';
+    return [
+      records.includes('"joined_by_time":true'),
+      text.includes(note),
+      newest?.takeBack.text.includes(note),
+    ];
+  };
+  await hold('pg1', '/db/a', '/db/b');
+  expect(await noteFor('/db/')).toEqual([false, false, false]);
+  pause();
+  await client.kv.txn({ success: ['/one/a', '/one/b'].map((key) => operation.put({ key })) });
+  expect(await noteFor('/one/')).toEqual([false, false, false]);
+  pause();
+  for (const key of ['/app/alice', '/app/bob']) await client.put(key, 'v');
+  expect(await noteFor('/app/')).toEqual([true, true, true]);
+  const { stderr } = await run('revert /app/bob --rev=7..8 --dry-run');
+  expect(stderr).toMatch(/to include it: .*\n.*writer is unknown/);
 });

@@ -1,12 +1,10 @@
 import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setImmediate } from 'node:timers/promises';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { prefixRange } from '../../../src/base/key-range.js';
 import type { Random } from '../../../src/base/platform/random/random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { operation } from '../../../src/client/transactions.js';
-import { CLOCK_REUSE_MILLIS } from '../../../src/member/proposals/pending-requests.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
 import { openStore } from '../../../src/tools/stores/open-store.js';
 import { history, openSource } from '../../../src/tools.js';
@@ -14,7 +12,7 @@ import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { damageIndexes, indexAll, removeIndexes } from '../../tools/sources/indexes.js';
 import type { BackedUp } from '../sources/support.js';
-import { output, undoOf } from '../time/support.js';
+import { movableClock, output, undoOf } from '../time/support.js';
 import { Knowledge, type ModelChange, type Reach, type State } from './model.js';
 import { openPage } from './page.js';
 import { type Run, restoreAs, startMember, workplace } from './support.js';
@@ -33,22 +31,6 @@ const PAUSE_MILLIS = 600_000;
 interface Pause {
   readonly millis: number;
   readonly revision: number;
-}
-
-/** Sets the clock back by a day until the test ends. Returns a function that moves it on. */
-function movableClock(): (millis: number) => Promise<void> {
-  const { wallMillis } = nodeClock;
-  let offset = -86_400_000;
-  nodeClock.wallMillis = () => wallMillis() + offset;
-  onTestFinished(() => {
-    nodeClock.wallMillis = wallMillis;
-  });
-  return async (millis) => {
-    offset += millis;
-    // Else the next write could get a time from before the jump, which no real pause allows.
-    const staleAfter = nodeClock.monotonicMillis() + CLOCK_REUSE_MILLIS;
-    while (nodeClock.monotonicMillis() < staleAfter) await setImmediate();
-  };
 }
 
 /** The life of a cluster up to a restore, and the extents that it leaves behind. */

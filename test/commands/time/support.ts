@@ -1,11 +1,13 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { expect } from 'vitest';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
+import { expect, onTestFinished } from 'vitest';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import Diff from '../../../src/commands/diff.js';
 import Get from '../../../src/commands/get.js';
 import History from '../../../src/commands/history.js';
 import Revert from '../../../src/commands/revert.js';
 import Undelete from '../../../src/commands/undelete.js';
 import WalGrep from '../../../src/commands/wal/grep.js';
+import { CLOCK_REUSE_MILLIS } from '../../../src/member/proposals/pending-requests.js';
 import { PATIENT_COMMAND } from '../../support/patience.js';
 import { type CommandOptions, type CommandResult, runCommand } from '../../support/run-command.js';
 
@@ -84,4 +86,20 @@ export function widthOf(record: ChangeRecord | undefined, { sent, answered }: Tr
 /** Returns the command that the output of a revert names for undoing it. */
 export function undoOf(stdout: string): string {
   return /^to undo this: (.*)$/m.exec(stdout)?.[1] ?? 'no undo';
+}
+
+/** Sets the clock back by a day until the test ends. Returns a function that moves it on. */
+export function movableClock(): (millis: number) => Promise<void> {
+  const { wallMillis } = nodeClock;
+  let offset = -86_400_000;
+  nodeClock.wallMillis = () => wallMillis() + offset;
+  onTestFinished(() => {
+    nodeClock.wallMillis = wallMillis;
+  });
+  return async (millis) => {
+    offset += millis;
+    // Else the next write could get a time from before the jump, which no real pause allows.
+    const staleAfter = nodeClock.monotonicMillis() + CLOCK_REUSE_MILLIS;
+    while (nodeClock.monotonicMillis() < staleAfter) await setImmediate();
+  };
 }

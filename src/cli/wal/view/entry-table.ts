@@ -8,7 +8,8 @@ import { timeText } from '../../../tools/sources/time/moment.js';
 import { fillLines } from '../../frame/catalog/wrap.js';
 import type { Terminal } from '../../frame/terminal/terminal.js';
 import { clipped, textWidth } from '../../output/text-width.js';
-import { fieldsText } from '../../read/change-lines.js';
+import { briefFields } from '../../read/action-lines.js';
+import { fieldsText, fittedFields } from '../../read/fields-text.js';
 import {
   leaseEndWords,
   leaseWords,
@@ -97,7 +98,7 @@ export class EntryTable {
     return [...date, line, ...below, ...details].join('\n');
   }
 
-  /** The keys of a lease get a second line, if the first has no room for them. */
+  /** The keys of a lease and changed fields get a second line, if the first has no room for them. */
   #wordsOf(described: DescribedEntry, room: number): string[] {
     const { logged, writes, moreWrites } = described;
     const user = 'caller' in logged ? logged.caller.username : '';
@@ -111,8 +112,14 @@ export class EntryTable {
       return textWidth(lines.join(': ')) > room ? lines : [lines.join(': ')];
     }
     // The end of a line may be cut off. Every Kubernetes object is written by the same user.
-    const details = only?.object ? [value, sender] : [sender, value];
-    return [joined(request, ...details, only && leaseWords(only))];
+    const [start, end] = only?.object ? [request, sender] : [joined(request, sender), undefined];
+    const rest = joined(end, only && leaseWords(only));
+    const fitsAsItIs = textWidth(joined(start, value)) <= room;
+    if (fitsAsItIs || !only?.change?.fields.length) return [joined(start, value, rest)];
+    const change = briefFields(only.change, only.object);
+    const beside = fittedFields(change, room - textWidth(start + GAP));
+    if (beside !== undefined) return [joined(start, beside, rest)];
+    return [joined(start, rest), fieldsText(change, room - GAP.length)];
   }
 
   #markOf({ entry, logged, status, outcome, writes }: DescribedEntry): string {

@@ -21,7 +21,7 @@ import { decodeEntryContent } from '../../../tools/wal/decode-entry.js';
 import { entryKindOf } from '../../../tools/wal/entry-search.js';
 import { v2WriteOf } from '../../../tools/wal/v2-requests.js';
 import { writtenKeys } from '../../../tools/wal/written-keys.js';
-import { fieldsText } from '../../read/change-lines.js';
+import { fieldsText } from '../../read/fields-text.js';
 
 /*
  * Says in words what an entry asks for. The words are imperative, such as "add member", because a

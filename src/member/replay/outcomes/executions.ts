@@ -5,7 +5,7 @@ import type { RequestOp, TxnRequest } from '../../../protocol/proto/gen/etcdserv
 import type { Operation } from '../../../protocol/proto/requests/writes.js';
 import { type Put, writeOf } from '../../../protocol/proto/requests/writes.js';
 import type { KnownKeys } from './known-keys.js';
-import type { Bounds, Maybe } from './outcome.js';
+import type { Bounds, Maybe, NestedResults } from './outcome.js';
 
 /*
  * A log has requests, but not their results. If the state before a request is only partly known,
@@ -33,6 +33,7 @@ export interface Execution {
   readonly reason?: string | undefined;
   /** Whether the comparisons held; undefined for a request without any. */
   readonly succeeded?: boolean | undefined;
+  readonly nested?: NestedResults | undefined;
   readonly writes: readonly Write[];
   readonly changesKeys: Maybe;
 }
@@ -98,6 +99,7 @@ function comparisonsHold({ compare }: TxnRequest, keys: KnownKeys): Maybe {
 class Branch {
   readonly #situation: Situation;
   readonly #writes: Write[] = [];
+  #nested: string[] | undefined;
   #changesKeys: Maybe = false;
   #refusal: EtcdErrorName | undefined;
   #mayBeRefused = false;
@@ -112,6 +114,7 @@ class Branch {
     const made = {
       isRefused: false,
       succeeded,
+      nested: this.#nested?.join(''),
       writes: this.#writes,
       changesKeys: this.#changesKeys,
     };
@@ -145,6 +148,8 @@ class Branch {
 
   #takeNested(txn: TxnRequest, isCertain: boolean): void {
     const holds = comparisonsHold(txn, this.#situation.keys);
+    this.#nested ??= [];
+    this.#nested.push(holds === undefined ? '?' : holds ? 'y' : 'n');
     if (holds !== false) this.#take(txn.success, isCertain && holds === true);
     if (holds !== true) this.#take(txn.failure, isCertain && holds === false);
   }

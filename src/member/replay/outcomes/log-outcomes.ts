@@ -7,7 +7,13 @@ import type { Write } from './executions.js';
 import { LogPositions } from './log-positions.js';
 import { LogSurvey } from './log-survey.js';
 import { loggedRequestOf } from './logged-request.js';
-import { type Bounds, Contradiction, type Outcome, UNKNOWN } from './outcome.js';
+import {
+  type Bounds,
+  Contradiction,
+  type NestedResults,
+  type Outcome,
+  UNKNOWN,
+} from './outcome.js';
 import { isOpaque, OutcomePass } from './outcome-pass.js';
 import { RevisionBounds } from './revision-bounds.js';
 import { RevisionTraces } from './revision-traces.js';
@@ -17,6 +23,8 @@ import type { StoredFacts } from './stored-facts.js';
 const MAX_PASSES = 6;
 /** Rows are compared for at most this many revisions, the latest ones. */
 const MAX_REVISIONS = 4_000_000;
+/** The results of nested transactions are kept for at most this many entries. */
+const MAX_NESTED = 100_000;
 
 /** {@link LogOutcomes.firstClearRevision} looks for an exact revision in this many entries. */
 const MAX_UNCLEAR = 100;
@@ -59,6 +67,8 @@ export class LogOutcomes {
    */
   readonly #codes: Uint8Array;
   readonly #distinct: Outcome[] = [UNKNOWN];
+  /** By position. Few entries have them, and they differ too much for `#distinct`. */
+  readonly #nested = new Map<number, NestedResults>();
   #survey: LogSurvey | undefined;
   /** Whether the state before the first entry is known to be empty. */
   readonly beginsEmpty: boolean;
@@ -145,7 +155,9 @@ export class LogOutcomes {
     if (position === undefined) {
       return status === 'pending' && isVerified && index > this.#committed ? PENDING : UNKNOWN;
     }
-    const outcome = this.#distinct[this.#codes[position] as number] as Outcome;
+    const common = this.#distinct[this.#codes[position] as number] as Outcome;
+    const nested = common.succeeded === undefined ? undefined : this.#nested.get(position);
+    const outcome = nested === undefined ? common : { ...common, nested };
     const { low, high } = this.#bounds.after(position);
     return outcome.changesKeys === true && low === high ? { ...outcome, revision: low } : outcome;
   }
@@ -226,6 +238,8 @@ export class LogOutcomes {
         survey?.take(entry.index, logged);
         const outcome = pass.take(position, entry.index, logged);
         this.#codes[position] = this.#codeOf(outcome);
+        if (outcome.nested && (this.#nested.size < MAX_NESTED || this.#nested.has(position)))
+          this.#nested.set(position, outcome.nested);
         if (isOpaque(logged)) {
           if (entry.index <= applied) survey?.gap(entry.index);
           tellGap(position);
@@ -270,7 +284,9 @@ export class LogOutcomes {
         other.reason === reason &&
         other.succeeded === succeeded,
     );
-    return code >= 0 ? code : this.#distinct.push(outcome) - 1;
+    if (code >= 0) return code;
+    const { nested: _, ...common } = outcome;
+    return this.#distinct.push(common) - 1;
   }
 }
 

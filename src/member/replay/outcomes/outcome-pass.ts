@@ -134,7 +134,10 @@ export class OutcomePass {
       return { kind: 'refused', changesKeys: false, reason: isOnly ? first.reason : undefined };
     }
     const succeeded = isOnly ? first.succeeded : undefined;
-    if (changesKeys === true) return { kind: 'applied', changesKeys, succeeded };
+    if (changesKeys === true) {
+      const applied = { kind: 'applied', changesKeys, succeeded } as const;
+      return isOnly && first.nested ? { ...applied, nested: first.nested } : applied;
+    }
     if (!isOnly) return { kind: 'unknown', changesKeys };
     if (logged.kind === 'leaseRevoke') return { kind: 'applied', changesKeys };
     if (changesKeys === undefined) return { kind: 'unknown', changesKeys, succeeded };

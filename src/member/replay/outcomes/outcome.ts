@@ -14,7 +14,15 @@ export interface Outcome {
   readonly reason?: string | undefined;
   /** For a transaction: whether its comparisons held, if that is known. */
   readonly succeeded?: boolean | undefined;
+  /** The same for the transactions in the branch that it took, if it has any. */
+  readonly nested?: NestedResults | undefined;
 }
+
+/**
+ * One character for each nested transaction that is reached, in the order of execution: `y` if its
+ * comparisons held, `n` if not, and `?` if that is unknown, in which case both branches are reached.
+ */
+export type NestedResults = string;
 
 /** An answer that may be unknown. */
 export type Maybe = boolean | undefined;

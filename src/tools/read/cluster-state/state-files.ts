@@ -4,11 +4,10 @@ import { ToolError } from '../../../base/tool-error.js';
 import { committedIndex } from '../../../member/replay/outcomes/log-outcomes.js';
 import { factsOf, type StoredFacts } from '../../../member/replay/outcomes/stored-facts.js';
 import { findLog, type LogFiles } from '../../../storage/offline/find-log.js';
-import { lagWarning } from '../../replay/examination/later-changes.js';
 import { memberFiles } from '../../replay/examination/member-files.js';
 import { MemberLog } from '../../replay/outcomes/member-log.js';
 import type { Shortfall } from '../../sources/completeness.js';
-import { databaseIn, logAt } from '../../sources/open-files.js';
+import { databaseIn, lagShortfall, logAt } from '../../sources/open-files.js';
 import { ReadableDatabase } from '../../sources/readable-database.js';
 import { filesFrom } from '../wal-view/wal-tail.js';
 
@@ -16,6 +15,8 @@ export interface StateOptions {
   readonly fs: Fs;
   /** A database file, a data directory or a WAL directory. */
   readonly path: string;
+  /** What the user calls `path`. */
+  readonly name: string;
   readonly walDirectory: string | undefined;
   /** A private directory for temporary files. */
   readonly temporary: string;
@@ -60,7 +61,8 @@ export async function openStateFiles(options: StateOptions): Promise<StateFiles>
   cleanups.add(() => database?.close());
   await database?.checkHash(new AbortController().signal);
   const facts = await database?.read(factsOf);
-  if (files === undefined) await warnOfMissingWal(options);
+  const lag = files === undefined ? await lagShortfall(options) : undefined;
+  if (lag !== undefined) options.report(lag);
   const wal = files && (await openWal(options, files, dataDirectory, facts));
   const isInUse =
     dataDirectory !== undefined && (await memberFiles(fs, { dataDirectory, walDirectory })).isInUse;
@@ -88,13 +90,4 @@ async function openWal(
     report({ kind: 'caveat', text });
   }
   return { files, log, committed: await committedIndex(log.reader, facts) };
-}
-
-async function warnOfMissingWal({ fs, path, report, onNotice }: StateOptions): Promise<void> {
-  if ((await fs.stat(path))?.isDirectory) {
-    const text = `${path} has no WAL that can be read, so the last changes may be missing. If the member runs with --wal-dir, add that flag.`;
-    return report({ kind: 'caveat', text });
-  }
-  const warning = await lagWarning(fs, path);
-  if (warning !== undefined) onNotice(warning);
 }

@@ -69,6 +69,7 @@ export class StoredState implements ClusterState {
         ...options,
         fs: nodeFs,
         path: await source.path(),
+        name: source.name,
         temporary: await source.temporaryDirectory(),
         cleanups,
         report: (each) => shortfalls.push(each),

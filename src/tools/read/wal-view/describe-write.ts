@@ -4,9 +4,9 @@ import type { Outcome } from '../../../member/replay/outcomes/outcome.js';
 import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
 import { type ObjectName, objectNameOf, objectNameOfKey } from '../../decoding/object-name.js';
+import type { RequestedWrite } from '../../replay/outcomes/requested-writes.js';
 import { type ChangeSummary, describeChange } from '../describe-change.js';
 import type { EarlierValues } from './earlier-values.js';
-import type { RequestedWrite } from './requested-writes.js';
 
 export interface DescribedWrite extends RequestedWrite {
   /** Set if the key is that of a Kubernetes object. */

@@ -9,12 +9,15 @@ import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { type KeyWrite, keysOf } from '../../../protocol/proto/requests/writes.js';
 import { encodeRevisionKey } from '../../../storage/mvcc/revision-key.js';
 import { type Database, findBucket } from '../../../storage/offline/database.js';
+import { openKeyspace } from '../../../storage/offline/keyspace.js';
 import { openDatabase } from '../../files/database/database.js';
-import { requestedWrites } from './requested-writes.js';
+import { type RequestedWrite, requestedWrites } from '../../replay/outcomes/requested-writes.js';
 
 /** The values that were written longest ago are forgotten beyond these limits. */
 const MAX_BYTES = 32 * 1024 * 1024;
 const MAX_KEYS = 20_000;
+/** A revision with more changes than this is not compared with its request. */
+const MAX_CHANGES = 1000;
 
 /**
  * Finds the value that a put replaces: among the earlier entries, or in the database if the
@@ -44,20 +47,32 @@ export class EarlierValues {
   async at(key: Buffer, revision: number): Promise<Buffer | undefined> {
     const known = this.#values.get(keyText(key));
     if (known?.revision === revision) return known.value;
-    if (this.#databasePath === undefined || !Number.isSafeInteger(revision) || revision < 1)
-      return undefined;
-    try {
-      this.#database ??= await openDatabase(this.#fs, this.#databasePath);
-      const row = await (await findBucket(this.#database, 'key'))?.get(
-        encodeRevisionKey(revision, 0),
-      );
+    if (!Number.isSafeInteger(revision) || revision < 1) return undefined;
+    return this.#read(async (database) => {
+      const row = await (await findBucket(database, 'key'))?.get(encodeRevisionKey(revision, 0));
       const stored = row && KeyValue.decode(row);
       return stored?.modRevision === revision && stored.key.equals(key) ? stored.value : undefined;
-    } catch (error) {
-      // The page is damaged, or a running member has reused it, so the value is unknown.
-      if (isUnusable(error)) return undefined;
-      throw error;
+    });
+  }
+
+  /**
+   * Decides between the alternative writes of a request, if the database still has the revision
+   * that it made. The WAL alone often cannot, because the compared keys are older than it.
+   */
+  async madeWrites(writes: RequestedWrite[], { revision }: Outcome): Promise<RequestedWrite[]> {
+    if (revision === undefined || !writes.some(({ isAlternative }) => isAlternative)) return writes;
+    const changes = await this.#read((database) => changesAt(database, revision));
+    if (changes === undefined) return writes;
+    const made: RequestedWrite[] = [];
+    // The certain writes take their changes first. No key changes twice in a revision.
+    const left = new Set(changes);
+    const takes = ({ write }: RequestedWrite): boolean =>
+      changes.filter((change) => isMadeBy(change, write) && left.delete(change)).length > 0;
+    for (const each of writes) if (!each.isAlternative) takes(each);
+    for (const each of writes) {
+      if (!each.isAlternative || takes(each)) made.push({ ...each, isAlternative: false });
     }
+    return left.size === 0 ? made : writes;
   }
 
   take(logged: LoggedRequest, outcome: Outcome): void {
@@ -83,6 +98,19 @@ export class EarlierValues {
   async close(): Promise<void> {
     await this.#database?.close();
     this.#database = undefined;
+  }
+
+  /** Returns undefined if there is no database, or it cannot tell. */
+  async #read<T>(work: (database: Database) => Promise<T | undefined>): Promise<T | undefined> {
+    if (this.#databasePath === undefined) return undefined;
+    try {
+      this.#database ??= await openDatabase(this.#fs, this.#databasePath);
+      return await work(this.#database);
+    } catch (error) {
+      // The page is damaged, or a running member has reused it.
+      if (isUnusable(error)) return undefined;
+      throw error;
+    }
   }
 
   #keep(write: KeyWrite, revision: number | undefined): void {
@@ -111,4 +139,33 @@ export class EarlierValues {
     this.#bytes -= key.length + known.value.length;
     this.#values.delete(key);
   }
+}
+
+/** A change in the database. A deletion has no value. */
+interface StoredChange {
+  readonly key: KeyText;
+  readonly value: Buffer | undefined;
+}
+
+/** Returns undefined if the database has not reached or has compacted a revision, or it is huge. */
+async function changesAt(
+  database: Database,
+  revision: number,
+): Promise<StoredChange[] | undefined> {
+  const { bucket, compactRevision, currentRevision } = await openKeyspace(database);
+  if (revision <= compactRevision || revision > currentRevision) return undefined;
+  const changes: StoredChange[] = [];
+  for (let sub = 0; sub <= MAX_CHANGES; sub++) {
+    const put = await bucket?.get(encodeRevisionKey(revision, sub));
+    const row = put ?? (await bucket?.get(encodeRevisionKey(revision, sub, true)));
+    if (row === undefined) return sub === 0 ? undefined : changes;
+    const { key, value } = KeyValue.decode(row);
+    changes.push({ key: keyText(key), value: put && value });
+  }
+  return undefined;
+}
+
+function isMadeBy({ key, value }: StoredChange, write: KeyWrite): boolean {
+  if (write.kind === 'delete') return value === undefined && isWithin(key, write.range);
+  return value !== undefined && key === keyText(write.key) && write.value?.equals(value) !== false;
 }

@@ -83,7 +83,7 @@ export class LogGrep {
       const message = '--only-matching needs --key, --prefix, --value or Kubernetes objects';
       throw new ToolError('invalid-argument', message);
     }
-    const range = await entriesOfPeriod(log.reader, query.range, { ...period, decoding, onNotice });
+    const range = await entriesOfPeriod(log, query.range, { ...period, decoding, onNotice });
     return { ...query, search, range, span: this.#span };
   }
 

@@ -1,4 +1,6 @@
+import { EMPTY_BYTES } from '../../../base/bytes.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { boundsOf } from '../../../base/range-bounds.js';
 import { LogOutcomes } from '../../../member/replay/outcomes/log-outcomes.js';
 import {
   type LoggedRequest,
@@ -11,13 +13,13 @@ import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { type LeaseEnd, LeaseEnds } from '../../replay/outcomes/lease-ends.js';
 import { MemberLog, type MemberLogOptions } from '../../replay/outcomes/member-log.js';
+import { type RequestedWrite, requestedWrites } from '../../replay/outcomes/requested-writes.js';
 import type { Chronology, TimeBounds } from '../../sources/time/chronology.js';
 import { type WrittenKeys, writtenKeysOf } from '../../wal/written-keys.js';
 import { chronologyOfEntries } from '../log-period.js';
 import { type DescribedWrite, describeWrite } from './describe-write.js';
 import { EarlierValues } from './earlier-values.js';
 import { MemberSurvey } from './member-survey.js';
-import { leaseDeletions, requestedWrites } from './requested-writes.js';
 import type { Election } from './terms.js';
 import { filesFrom, tailOf } from './wal-tail.js';
 
@@ -127,7 +129,7 @@ export class WalView {
     const outcomes = await (entries === log.reader
       ? log.outcomes()
       : LogOutcomes.find(fs, entries, log.facts));
-    const chronology = await chronologyOfEntries(entries, decoding);
+    const chronology = await chronologyOfEntries(log, decoding, { entries, outcomes });
     return new WalView(fs, { log, files, entries, survey, outcomes, chronology }, decoding);
   }
 
@@ -211,7 +213,7 @@ export class WalView {
   ): Promise<DescribedEntry> {
     const all = known.leaseEnd
       ? leaseDeletions(known.leaseEnd)
-      : requestedWrites(known.logged, known.outcome);
+      : await this.#values.madeWrites(requestedWrites(known.logged, known.outcome), known.outcome);
     const matching = all.filter(({ write }) => isWantedWrite?.(writtenKeysOf(write)) === true);
     const writes: DescribedWrite[] = [];
     for (const write of (matching.length > 0 ? matching : all).slice(0, MAX_WRITES)) {
@@ -220,6 +222,14 @@ export class WalView {
     const election = this.parts.survey.terms.electionAt(known.entry);
     return { ...known, election, writes, moreWrites: all.length - writes.length };
   }
+}
+
+function leaseDeletions({ keys }: LeaseEnd): RequestedWrite[] {
+  return keys.map(({ key, isCertain }) => ({
+    write: { kind: 'delete', range: boundsOf({ key, rangeEnd: EMPTY_BYTES }) },
+    isAlternative: !isCertain,
+    demanded: undefined,
+  }));
 }
 
 /** Revisions are counted from the database's last entry, so that one is needed too. */

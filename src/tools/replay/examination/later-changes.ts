@@ -52,35 +52,56 @@ export interface LaterChanges {
   readonly lastIndex: number;
 }
 
+interface LagOptions {
+  readonly walDirectory?: string | undefined;
+  /** What the user calls the path, such as the archive from which it was unpacked. */
+  readonly name?: string | undefined;
+  /** Whether the caller would read the WAL, so that `--wal-dir` helps. */
+  readonly readsWal: boolean;
+}
+
 /**
- * Returns a warning if a path is in the data directory of a stopped member whose database lacks
- * changes that its log has. The database of a running member always lags a little.
+ * Says why a stopped member's database may lack the last changes: its WAL has later ones, or is
+ * missing. Returns undefined for a running member, whose database always lags a little, and for a
+ * database that is in no data directory.
  * @param path a data directory, a database, or a log
- * @param name what the user calls `path`, such as the archive from which it was unpacked
  */
-export async function lagWarning(
+export async function lagOf(
   fs: Fs,
   path: string,
-  walDirectory?: string,
-  name?: string,
+  { walDirectory, name, readsWal }: LagOptions,
 ): Promise<string | undefined> {
   try {
     const log = resultOf(await attempt(() => findLog(fs, path)));
-    // This spares reading the whole WAL of a running member.
-    if (log?.dataDirectory && (await memberFiles(fs, { dataDirectory: log.dataDirectory })).isInUse)
-      return undefined;
-    const later = await laterChanges(fs, log?.dataDirectory ?? path, walDirectory);
-    if (later === undefined || (await memberFiles(fs, later)).isInUse) return undefined;
-    const { dataDirectory, appliedIndex, lastIndex } = later;
-    const shown =
-      name !== undefined && resolve(dataDirectory) === resolve(path) ? name : dataDirectory;
+    const place = log?.dataDirectory ?? path;
+    const dataDirectory = dataDirectoryOf(await databasePath(fs, place, walDirectory));
+    if (dataDirectory === undefined) return undefined;
+    if ((await memberFiles(fs, { dataDirectory })).isInUse) return undefined;
+    const isNamed = resolve(dataDirectory) === resolve(path);
+    const shown = isNamed ? (name ?? path) : dataDirectory;
+    const later = await laterChanges(fs, place, walDirectory);
+    const hasWal = resultOf(await attempt(() => findLog(fs, walDirectory ?? dataDirectory)));
+    const how = isNamed ? 'add that flag' : 'name that directory, and add that flag';
+    const advice = readsWal && !hasWal ? ` If the member runs with --wal-dir, ${how}.` : '';
+    if (later === undefined) {
+      if (hasWal) return undefined;
+      return `${shown} has no WAL that can be read, so the last changes may be missing.${advice}`;
+    }
+    const { appliedIndex, lastIndex } = later;
     const wal = walDirectory ? ` --wal-dir ${shellWord(walDirectory)}` : '';
-    return `Warning: the database lacks later changes, so keys may be stale or missing here: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. "etcdkit salvage ${shellWord(shown)}${wal} --to NEW.db" makes a snapshot with all of them.`;
+    return `the database lacks later changes, so keys may be stale or missing here: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. "etcdkit salvage ${shellWord(shown)}${wal} --to NEW.db" makes a snapshot with all of them.${advice}`;
   } catch (error) {
     // The caller reads the files, and reports those that it needs and cannot read.
     if (isMemberFileError(error)) return undefined;
     throw error;
   }
+}
+
+/** Returns the data directory if a database file is in its usual place there. */
+function dataDirectoryOf(file: string): string | undefined {
+  const snap = dirname(file);
+  const dataDirectory = join(snap, '..', '..');
+  return resolve(snapDirectoryOf(dataDirectory)) === resolve(snap) ? dataDirectory : undefined;
 }
 
 interface CaughtUp {
@@ -94,7 +115,7 @@ interface CaughtUp {
  * Writes the database of a stopped member to `path`, if its WAL has later committed changes.
  * @param acceptsOutdated whether to go on from a database that is too old for a start, which is
  *   damage and no mere lag
- * @returns undefined if that fails; {@link lagWarning} then says what the database lacks
+ * @returns undefined if that fails; {@link lagOf} then says what the database lacks
  */
 export async function writeCaughtUp(
   fs: Fs,
@@ -179,12 +200,11 @@ export async function laterChanges(
   walDirectory?: string,
 ): Promise<LaterChanges | undefined> {
   const file = await databasePath(fs, path, walDirectory);
-  const snap = dirname(file);
-  const dataDirectory = join(snap, '..', '..');
-  if (resolve(snapDirectoryOf(dataDirectory)) !== resolve(snap)) return undefined;
+  const dataDirectory = dataDirectoryOf(file);
+  if (dataDirectory === undefined) return undefined;
   const appliedIndex = Number(await appliedIndexOf(fs, file));
   // The `.snap` files tell of later entries even if the log is elsewhere or lost.
-  let lastIndex = Math.max(0, ...(await fs.readDirectory(snap)).map(snapshotIndexOf));
+  let lastIndex = Math.max(0, ...(await fs.readDirectory(dirname(file))).map(snapshotIndexOf));
   let hasChanges = lastIndex > appliedIndex;
   const log = await attempt(() => LogReader.open(fs, walDirectory || dataDirectory));
   if (!(log instanceof Error)) {

@@ -1,15 +1,11 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
 import { isWithin } from '../../../base/range-bounds.js';
 import { MAX_KEYS } from '../../../member/replay/outcomes/known-keys.js';
-import { type LoggedRequest, operationOf } from '../../../member/replay/outcomes/logged-request.js';
+import type { LoggedRequest } from '../../../member/replay/outcomes/logged-request.js';
 import type { Outcome } from '../../../member/replay/outcomes/outcome.js';
-import {
-  forEachWrite,
-  type KeyWrite,
-  keysOf,
-  writeOf,
-} from '../../../protocol/proto/requests/writes.js';
+import { type KeyWrite, keysOf } from '../../../protocol/proto/requests/writes.js';
 import { SortedRows } from '../../../storage/backend/sorted-rows.js';
+import { requestedWrites } from './requested-writes.js';
 
 /** Tracks which keys the requests of a log have attached to each lease. */
 export class LeaseTrail {
@@ -31,7 +27,8 @@ export class LeaseTrail {
       for (const key of this.keysOf(ID).keys()) this.#detach(key, ID, isApplied);
     }
     if (outcome.changesKeys === false) return;
-    for (const [write, isCertain] of writesOf(logged, outcome)) {
+    for (const { write, isAlternative } of requestedWrites(logged, outcome)) {
+      const isCertain = outcome.kind === 'applied' && !isAlternative;
       if (write.kind === 'put' && write.lease === undefined) continue;
       for (const key of this.#trackedIn(write)) {
         for (const lease of this.#leases.get(key) ?? []) this.#detach(key, lease, isCertain);
@@ -74,18 +71,4 @@ export class LeaseTrail {
     if (leases?.delete(lease) && leases.size === 0) this.#leases.delete(key);
     if (keys?.delete(key) && keys.size === 0) this.#keys.delete(lease);
   }
-}
-
-/** Returns the writes that a request may have made, and whether it has made each for certain. */
-function writesOf(logged: LoggedRequest, { kind, succeeded }: Outcome): [KeyWrite, boolean][] {
-  const isDecided = logged.kind === 'txn' && succeeded !== undefined;
-  const operations = isDecided
-    ? logged.request[succeeded ? 'success' : 'failure'].map(({ request }) => request)
-    : [operationOf(logged)];
-  const writes: [KeyWrite, boolean][] = [];
-  for (const operation of operations) {
-    const isCertain = kind === 'applied' && writeOf(operation) !== undefined;
-    forEachWrite(operation, (write) => writes.push([write, isCertain]));
-  }
-  return writes;
 }

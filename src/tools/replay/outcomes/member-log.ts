@@ -23,13 +23,21 @@ export class MemberLog {
   readonly facts: StoredFacts | undefined;
   /** Why a database that should be there cannot be used. */
   readonly databaseProblem: string | undefined;
-  readonly #fs: Fs;
+  /** Where the database is, if it can be used. */
+  readonly dataDirectory: string | undefined;
+  readonly fs: Fs;
   #outcomes: Promise<LogOutcomes> | undefined;
 
-  private constructor(fs: Fs, reader: LogReader, stored: StoredFacts | string | undefined) {
-    this.#fs = fs;
+  private constructor(
+    fs: Fs,
+    reader: LogReader,
+    stored: StoredFacts | string | undefined,
+    dataDirectory: string | undefined,
+  ) {
+    this.fs = fs;
     this.reader = reader;
     this.facts = typeof stored === 'string' ? undefined : stored;
+    this.dataDirectory = this.facts && dataDirectory;
     this.databaseProblem = typeof stored === 'string' ? stored : undefined;
   }
 
@@ -58,7 +66,12 @@ export class MemberLog {
       stored.appliedIndex >= reader.outline.hardState.commit &&
       !stored.members.has(memberId) &&
       !stored.removedMembers.has(memberId);
-    return new MemberLog(fs, reader, isForeign ? 'it belongs to another cluster' : stored);
+    return new MemberLog(
+      fs,
+      reader,
+      isForeign ? 'it belongs to another cluster' : stored,
+      directory,
+    );
   }
 
   /**
@@ -80,7 +93,7 @@ export class MemberLog {
   /** @throws WalError, ErrnoException */
   outcomes(): Promise<LogOutcomes> {
     this.#outcomes ??= import('../../../member/replay/outcomes/log-outcomes.js').then(
-      ({ LogOutcomes }) => LogOutcomes.find(this.#fs, this.reader, this.facts),
+      ({ LogOutcomes }) => LogOutcomes.find(this.fs, this.reader, this.facts),
     );
     return this.#outcomes;
   }
@@ -88,7 +101,7 @@ export class MemberLog {
   /** Returns what names the keys of ended leases during one pass. The caller closes it. */
   async leaseEnds(): Promise<LeaseEnds> {
     const { LeaseEnds } = await import('./lease-ends.js');
-    return LeaseEnds.open(this.#fs, this.reader, await this.outcomes());
+    return LeaseEnds.open(this.fs, this.reader, await this.outcomes());
   }
 
   close(): Promise<void> {

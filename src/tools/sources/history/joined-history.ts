@@ -74,12 +74,18 @@ export class JoinedHistory implements JoinedSource {
   }
 
   shortfalls(): Shortfall[] {
-    const { sources, open } = this.#known;
+    const { all, revisions, sources, open } = this.#known;
     // If the history includes a running cluster, an unusable backup is no shortfall: the latest
     // state comes from the cluster, and the revisions of that backup show as a gap. The user has
     // been warned of the backup when the store was opened.
     const ofStores = this.#cluster ? [] : open.flatMap(({ group }) => group.shortfalls);
-    return [...sources.flatMap((source) => source.shortfalls()), ...ofStores];
+    // Nor does it matter that a database may be out of date, if another source goes further.
+    const latest = all.filter(({ last }) => last === revisions.current).map(({ source }) => source);
+    const ofSources = sources.flatMap((source) => {
+      const hasEnd = this.#cluster === undefined && latest.includes(source);
+      return source.shortfalls().filter(({ kind }) => hasEnd || kind !== 'stale-database');
+    });
+    return [...ofSources, ...ofStores];
   }
 
   async checked(): Promise<void> {

@@ -102,6 +102,8 @@ export interface SourceRequest extends SourceOptions {
    * a directory or bucket of backups, and no snapshot of the whole state is built.
    */
   readonly readsOneKey?: boolean | undefined;
+  /** Set if the caller reads a later revision than that of `state` too; infinite for the latest. */
+  readonly lastRevision?: number | undefined;
   /** Whether a member may answer from its local data. */
   readonly serializable?: boolean | undefined;
   /** How to read the Leases of Kubernetes in backups, which date their changes. */
@@ -409,7 +411,7 @@ class OpenedSource implements Source {
       return this.#keep(new ClusterSource({ client: this.#client, name, scope, ...reading }));
     }
     const { openFiles } = await import('../open-files.js');
-    const { walDirectory, state } = this.#request;
+    const { walDirectory, state, lastRevision } = this.#request;
     const temporary = await this.temporaryDirectory();
     const path = await this.path();
     const { onNotice } = this.#request;
@@ -417,8 +419,8 @@ class OpenedSource implements Source {
     const storedTimes = this.#storedTimes();
     const request = { ...options, fs: nodeFs, path, name, temporary, checksHash, storedTimes };
     const original = path === this.#unpacked ? this.name : undefined;
-    const revision = state?.revision;
-    return this.#keep(await openFiles({ ...request, original, walDirectory, revision, onLag }));
+    const reading = { revision: state?.revision, lastRevision };
+    return this.#keep(await openFiles({ ...request, ...reading, original, walDirectory, onLag }));
   }
 
   /**

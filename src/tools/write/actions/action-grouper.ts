@@ -226,15 +226,18 @@ export class ActionGrouper {
     // The changes of one revision stay together, because `revert --rev` takes all of them back.
     const previous = this.#previous;
     if (previous?.latest.revision === summary.revision && !previous.action.gap) return previous;
-    return (
+    const cause =
       this.#cascadeOf(observed) ??
-      this.#open.findLast((burst) => isPrunedBy(burst, observed, time)) ??
-      this.#open.findLast((burst) =>
-        burst.release === undefined
-          ? continuesBurst(burst, observed, writer, time)
-          : continuesHelm(burst, observed, writer, time),
-      )
+      this.#open.findLast((burst) => isPrunedBy(burst, observed, time));
+    if (cause !== undefined) return cause;
+    const continued = this.#open.findLast((burst) =>
+      burst.release === undefined
+        ? continuesBurst(burst, observed, writer, time)
+        : continuesHelm(burst, observed, writer, time),
     );
+    if (continued && continued.release === undefined && isAnonymous(writer))
+      continued.action.isJoinedByTime = true;
+    return continued;
   }
 
   /**
@@ -281,7 +284,8 @@ export class ActionGrouper {
   #begin(observed: ObservedChange, writer: string, time: TimeBounds): Burst {
     const { summary, object, record } = observed;
     const { user, gap } = summary;
-    const action = { writer, user, helm: undefined, time, runs: [], changes: new Map(), gap };
+    const empty = { helm: undefined, isJoinedByTime: false, runs: [], changes: new Map() };
+    const action = { ...empty, writer, user, time, gap };
     const release = record !== undefined || writer === 'helm' ? observed.release : undefined;
     const burst: Burst = {
       action,
@@ -368,6 +372,14 @@ function writerOf(observed: ObservedChange, isRestored: boolean): string {
 }
 
 /**
+ * Whether nothing tells who made a change. A plain key without a lease names no writer, and neither
+ * does the deletion of an object, or a write that only removes fields.
+ */
+function isAnonymous(writer: string): boolean {
+  return writer === '' || writer === Writers.deleter;
+}
+
+/**
  * Returns the namespace of an object, or the top-level prefix of a plain key. Cluster-wide objects
  * have no place, and so can join an action in any namespace.
  */
@@ -431,15 +443,13 @@ function continuesHelm(
       ? isRunning || (isClose && (!action.helm || action.helm.verb === 'uninstall'))
       : isClose && hasOnlyPrunedRecords(action);
   }
-  // A write that only removes fields names no manager, and neither does a deletion.
-  const isAnonymous = writer === '' || writer === Writers.deleter;
   const isHelm = writer === 'helm' || writer === action.writer;
   // The hooks of a release, such as Jobs, do not name the release.
   const isHook =
     release === undefined &&
-    (isFromHelm === true || (isHelm && !isAnonymous)) &&
+    (isFromHelm === true || (isHelm && !isAnonymous(writer))) &&
     [undefined, burst.place].includes(placeOf(observed));
-  if ((release !== burst.release && !isHook) || !(isHelm || isAnonymous)) return false;
+  if ((release !== burst.release && !isHook) || !(isHelm || isAnonymous(writer))) return false;
   // If the release record was not seen, as when only one kind is read, the command ends like any
   // other action: at a pause, or when a key changes a second time.
   return (

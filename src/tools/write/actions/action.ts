@@ -56,6 +56,8 @@ export interface Action {
   /** The etcd user who sent the requests. Only a write-ahead log has that. */
   readonly user: string | undefined;
   helm: HelmRun | undefined;
+  /** Whether only their times join some of its revisions, so that two writers may have made them. */
+  isJoinedByTime: boolean;
   /** When the action began. If that is only estimated, the bounds also cover its later changes. */
   time: TimeBounds;
   /**
@@ -86,6 +88,10 @@ export const Writers = {
    */
   leaseHolder: '(lease)',
 } as const;
+
+/** Is said beside the command that takes back an action with `isJoinedByTime`. */
+export const JOINED_BY_TIME_NOTE =
+  'this covers several revisions whose writer is unknown; only time links them';
 
 export function firstRevisionOf({ runs }: Action): number {
   return runs[0]?.first ?? 0;

@@ -1,5 +1,6 @@
 import { firstIndex } from '../../../base/sorted-keys.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
+import { hasLog } from '../../sources/abilities.js';
 import { type KeySource, keyAt } from '../../sources/source.js';
 import { joinedRuns, type RevisionRun } from '../touched-keys.js';
 import { type Action, type ActionChange, isDeletion } from './action.js';
@@ -59,7 +60,9 @@ export async function findLeftOut(
     return { partial: [], runs: [], hasAllChosen: false, uncheckedBefore: last + 1 };
   }
   const isWanted = ({ changes }: Action) => [...changes.values()].some(coverage.isChosen);
-  const found = await wholeActions({ ...history, revisions, isWanted });
+  // A log would only add the users, and its damage would make the write count as incomplete.
+  const source = hasLog(history.source) ? history.source.database : history.source;
+  const found = source && (await wholeActions({ ...history, source, revisions, isWanted }));
   if (found === undefined) return undefined;
   let comparisons = MAX_COMPARED_CHANGES;
   const isInEffect = async (change: ActionChange): Promise<boolean> => {

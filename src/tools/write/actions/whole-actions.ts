@@ -40,7 +40,7 @@ interface WholeActions {
 }
 
 export interface ActionSearch extends GroupingOptions {
-  /** The keys in which to look. Default: all. */
+  /** The keys in which to look, if the source was opened for them. Default: all. */
   readonly range?: SourceRange | undefined;
   /** The last revision to look at. Default: the current one. */
   readonly until?: number | undefined;
@@ -62,18 +62,21 @@ interface Place extends RevisionSpan {
 }
 
 /**
- * Finds the actions of some changes, with their parts in all other keys. Returns undefined for a
- * member's log, and for a user who may not read all keys.
+ * Finds the actions of some changes, with their parts in all other keys. Returns undefined for
+ * changes that only a member's log has, and for a user who may not read all keys.
  */
 export async function wholeActions(search: ActionSearch): Promise<WholeActions | undefined> {
   const { source, range, until = Infinity } = search;
+  const revisions = [...search.revisions];
   // A log may lack the earlier values of keys that the user has not asked for. Reading these keys
-  // would mark the command's whole answer as incomplete, so a log is not searched for them.
-  if (hasLog(source) && range === undefined) return undefined;
+  // would mark the command's whole answer as incomplete, so only the database is searched for them.
+  const avoidsLog = hasLog(source) && range === undefined;
+  const all = await (avoidsLog ? source.database : source)?.revisions();
+  if (all === undefined || (avoidsLog && revisions.some((each) => each <= all.compacted)))
+    return undefined;
   if (range === undefined) source.liftScope();
-  const all = await source.revisions();
   const known = { ...all, current: Math.min(all.current, until) };
-  const { places, from } = placesOf(search.revisions, known);
+  const { places, from } = placesOf(revisions, known);
   const reader = new WindowReader(source, range ?? ALL_KEYS, known, search.memory);
   let actions: Action[] = [];
   try {
@@ -187,7 +190,7 @@ class Reading {
     // Backups that are open may know of a restore in the window, which ends its actions.
     if (isJoined(this.#search.source)) await reachBack(this.#search.source, window.from);
     const changes = await this.#reader.read(window);
-    if (this.#search.range === undefined) this.grouper.expectAllFrom(window.from);
+    if ((this.#search.range ?? ALL_KEYS) === ALL_KEYS) this.grouper.expectAllFrom(window.from);
     await this.grouper.see(changes ?? []);
     return changes !== undefined;
   }
