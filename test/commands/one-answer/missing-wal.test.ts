@@ -1,0 +1,198 @@
+import { cp, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { openSource, planRestore } from '../../../src/tools.js';
+import { PATIENT_FLAGS } from '../../support/patience.js';
+import { tempDir } from '../../support/temp-dir.js';
+import { flip, writeMember } from '../../tools/replay/written-member.js';
+import { startMember } from '../past/support.js';
+import { etcdkit } from '../stored-state/support.js';
+
+const NO_WAL = 'has no WAL that can be read';
+const WRITES = ['put /mode first', 'put /other x', 'put /mode second'];
+
+/** A crashed member whose database has the revisions 2 and 3. Its WAL, elsewhere, has 4. */
+async function splitMember(writes = WRITES) {
+  const { path, log, database } = await writeMember(writes, { applied: 12 });
+  const wal = `${path}-wal`;
+  await rename(dirname(log), wal);
+  return { path, wal, database };
+}
+
+async function target() {
+  const { client, endpoints } = await startMember();
+  const run = (line: string) => etcdkit(line, endpoints, ...PATIENT_FLAGS);
+  const value = async (key: string) => (await client.kv.range({ key })).kvs[0]?.value.toString();
+  return { run, value, endpoint: endpoints.replace('--endpoints=', '') };
+}
+
+describe('a data directory without its WAL', () => {
+  it.each(['get /mode', 'ls', 'grep first', 'history /mode', 'holders', 'top', 'member list'])(
+    'is read by "%s" with one warning, whose advice removes it',
+    async (line) => {
+      const { path, wal } = await splitMember();
+      const { stderr, exitCode } = await etcdkit(`${line} --from=${path}`);
+      expect([stderr.split(NO_WAL).length - 1, exitCode], stderr).toEqual([1, 0]);
+      expect(stderr).toContain('--wal-dir');
+      const advised = await etcdkit(`${line} --from=${path} --wal-dir=${wal}`);
+      expect(advised.stderr).not.toMatch(/WAL|Error/);
+    },
+  );
+
+  it.each(['hashkv', 'snapshot status', 'data du'])('is named by "%s"', async (line) => {
+    const { stderr } = await etcdkit(line, (await splitMember()).path);
+    expect(stderr).toContain(NO_WAL);
+    expect(stderr).not.toContain('--wal-dir');
+  });
+
+  it('is no doubt for a revision that the database has, and explains a later one', async () => {
+    const { path } = await splitMember();
+    expect(await etcdkit(`get /mode --rev=3 --from=${path}`)).toMatchObject({ stderr: '' });
+    expect((await etcdkit(`get /mode --rev=4 --from=${path}`)).stderr).toContain(NO_WAL);
+    expect((await etcdkit(`diff --rev=2 --to=3 --from=${path}`)).stderr).toBe('');
+    expect((await etcdkit(`diff --rev=3 --to=${path} --from=${path}`)).stderr).toContain(NO_WAL);
+  });
+
+  it('is no doubt beside a source that goes further', async () => {
+    const { path } = await splitMember();
+    const [earlier, later] = [await writeMember(WRITES.slice(0, 1)), await writeMember(WRITES)];
+    const beside = (other: string) => etcdkit(`get /mode --from=${path} --from=${other}`);
+    expect(await beside(later.path)).toMatchObject({ stdout: '/mode\nsecond\n', stderr: '' });
+    expect((await beside(earlier.path)).stderr).toContain(NO_WAL);
+  });
+
+  it('is no doubt while its member runs, or for a copy of the database', async () => {
+    const home = await tempDir();
+    const member = await startMember(join(home, 'm'), [`--wal-dir=${join(home, 'wal')}`]);
+    await member.put('/a', 'b');
+    expect((await etcdkit(`get /a --from=${join(home, 'm')}`)).stderr).toBe('');
+    await cp((await splitMember()).database, join(home, 'copy.db'));
+    expect((await etcdkit(`get /a --from=${join(home, 'copy.db')}`)).stderr).toBe('');
+  });
+
+  it('does not let history claim that nothing has changed', async () => {
+    const { path } = await splitMember([...WRITES, 'put /new x']);
+    const { stdout, stderr } = await etcdkit(`history /new --from=${path}`);
+    expect(stdout + stderr).toContain('no change is known');
+  });
+});
+
+describe.each([
+  ['undelete /mode', '/mode'],
+  ['cp /mode /copy', '/copy'],
+])('%s from a database that may be out of date', (line, key) => {
+  it('writes nothing, and both ways that it names work', async () => {
+    const { path, wal } = await splitMember();
+    const { run, value } = await target();
+    const refused = await run(`${line} --from=${path}`);
+    expect([refused.exitCode, await value(key)]).toEqual([1, undefined]);
+    expect(refused.stderr.split(NO_WAL)).toHaveLength(2);
+    await run(`${line} --from=${path} --wal-dir=${wal}`);
+    expect(await value(key)).toBe('second');
+    await run(`del ${key}`);
+    const accepted = await run(`${line} --from=${path} ${/--rev \d+/.exec(refused.stderr)}`);
+    expect([accepted.exitCode, await value(key)], accepted.stderr).toEqual([0, 'first']);
+  });
+
+  it('writes nothing if the WAL is there, but cannot be applied', async () => {
+    const { path, log } = await writeMember([...WRITES, 'put /last x'], { applied: 12 });
+    await flip(log, 'second');
+    const { run, value } = await target();
+    const { stderr } = await run(`${line} --from=${path}`);
+    expect(stderr).toContain('nothing was written: the database lacks later changes');
+    expect(await value(key)).toBeUndefined();
+  });
+
+  it('only warns if the user has named the file itself', async () => {
+    const { database } = await splitMember();
+    const { run, value } = await target();
+    const { stderr, exitCode } = await run(`${line} --from=${database}`);
+    expect([exitCode, await value(key)]).toEqual([0, 'first']);
+    expect(stderr).toContain(NO_WAL);
+  });
+});
+
+it('the exported restore refuses a directory without its WAL, unless it is given a revision', async () => {
+  const { path } = await splitMember();
+  const cluster = await openSource((await target()).endpoint);
+  const [alone, chosen] = [await openSource(path), await openSource(path, { revision: 3 })];
+  try {
+    await expect(planRestore(alone, cluster)).rejects.toThrow(NO_WAL);
+    expect(await planRestore(chosen, cluster)).toEqual({ revision: 1 });
+  } finally {
+    for (const source of [cluster, alone, chosen]) await source.close();
+  }
+});
+
+describe('diff --wal-dir', () => {
+  it('belongs to the data directory, on either side', async () => {
+    const { path, wal, database } = await splitMember();
+    const copy = join(await tempDir(), 'copy.db');
+    await cp(database, copy);
+    for (const sides of [`--from=${copy} --to=${path}`, `--from=${path} --to=${copy}`]) {
+      const { stdout, stderr, exitCode } = await etcdkit(`diff ${sides} --wal-dir=${wal}`);
+      expect([stdout, stderr, exitCode]).toEqual([expect.stringContaining('second'), '', 1]);
+    }
+  });
+
+  it('is never applied to another member', async () => {
+    const [one, other] = [
+      await splitMember(),
+      await splitMember(WRITES.with(2, 'put /mode third')),
+    ];
+    const sides = `diff --from=${one.path} --to=${other.path} --wal-dir=${one.wal}`;
+    expect(await etcdkit(sides)).toMatchObject({ exitCode: 128, stdout: '' });
+    const { stdout } = await etcdkit(`${sides} --wal-dir=${other.wal}`);
+    expect(stdout).toMatch(/-second\n\+third/);
+    const joined = `diff --from=${one.path} --from=${other.path} --to=2 --wal-dir=${one.path}=${one.wal}`;
+    expect((await etcdkit(joined)).stderr).toContain('only one data directory');
+  });
+});
+
+describe('grep --history of a data directory', () => {
+  const LEAK = [
+    'put /old x',
+    'put /old y',
+    'put /key leaked',
+    'put /key other',
+    'put /old z',
+    'compact 6',
+  ];
+
+  it('finds in a purged WAL what was compacted, and succeeds as it does without that', async () => {
+    const { path } = await writeMember(LEAK, { logFrom: 12 });
+    const found = await etcdkit(`grep --history leaked --from=${path}`);
+    expect([found.stdout, found.exitCode]).toEqual(['/key@4: leaked\n', 0]);
+    expect(found.stderr).toContain('Warning: the log begins after');
+    expect((await etcdkit(`grep --history absent --from=${path}`)).exitCode).toBe(1);
+  });
+
+  it('names the command that finds the requests whose outcome is unknown', async () => {
+    const unclear = [
+      'put /key x',
+      'put /a x',
+      'was x /key leaked',
+      'was y /a z',
+      ...LEAK.slice(3, 5),
+      'compact 6',
+    ];
+    const { path } = await writeMember(unclear, { logFrom: 13 });
+    const { stdout, stderr } = await etcdkit(`grep --history leaked --from=${path}`);
+    expect([stdout, stderr]).toEqual(['', expect.stringContaining('"wal grep --value"')]);
+    expect((await etcdkit(`wal grep --value=leaked --from=${path}`)).stdout).toContain('/key');
+  });
+
+  it('searches the database and says so, if the WAL is damaged or gone', async () => {
+    const { path, log } = await writeMember(LEAK);
+    await flip(log, 'leaked');
+    const search = () => etcdkit(`grep --history other --from=${path}`);
+    const expected = {
+      stdout: '/key@5: other\n',
+      stderr: expect.stringMatching(/Warning: .*(wal|WAL)/),
+      exitCode: 0,
+    };
+    expect(await search()).toEqual(expected);
+    await rm(log);
+    expect(await search()).toEqual(expected);
+  });
+});
