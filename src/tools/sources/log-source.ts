@@ -225,7 +225,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
       const outcomes = await log.outcomes();
       const { decoding } = request;
       const { requests, leases } = await loggedTimes(log.reader, {
-        positionOf: (entry) => outcomes.of(entry).revision,
+        positionOf: (entry) => outcomes.revisionOf(entry),
         datesRevisions: true,
         decoding,
       });

@@ -55,7 +55,7 @@ export interface LoggedTimesOptions {
 /** What is known about the ids of the requests that one member has sent. */
 interface Sender {
   /** The id of the member's last request. */
-  readonly id: bigint;
+  id: bigint;
   /** How often in a row the counter in the ids has been reset. */
   readonly counterResets: number;
   /** The times in the ids of requests, which are held back until they are known to be real. */
@@ -64,7 +64,7 @@ interface Sender {
    * Whether its ids are known to be ahead of the clock. They never go back, so after the clock has
    * been set back they keep the wrong time until it reaches that again.
    */
-  isAhead?: boolean | undefined;
+  isAhead: boolean;
 }
 
 interface LoggedTimes {
@@ -198,12 +198,21 @@ class ConditionalRenewals {
 /** Returns what is known about a member after its next request, which has this id. */
 function senderAfter(last: Sender | undefined, id: bigint): Sender {
   // Within one millisecond, etcd and etcdkit count alike.
-  if (last !== undefined && id >> 8n === last.id >> 8n) return { ...last, id };
+  if (last !== undefined && id >> 8n === last.id >> 8n) {
+    last.id = id;
+    return last;
+  }
   const counter = Number(id & 0xffn);
   // The time in the id has changed. With etcd that happens only when the counter overflows, so the
   // previous counter was high. A low counter after another low one is therefore a reset.
   const isReset =
     counter >= 1 && counter <= MAX_FIRST_COUNTER && Number((last?.id ?? 0n) & 0xffn) < 128;
-  if (last === undefined || !isReset) return { id, counterResets: Number(isReset), undecided: [] };
-  return { id, counterResets: last.counterResets + 1, undecided: last.undecided };
+  if (last === undefined || !isReset)
+    return {
+      id,
+      counterResets: Number(isReset),
+      undecided: [],
+      isAhead: last?.isAhead === true && !isReset,
+    };
+  return { id, counterResets: last.counterResets + 1, undecided: last.undecided, isAhead: false };
 }

@@ -47,7 +47,7 @@ export async function recordOf(
   if (spans.length === 0) return undefined;
   const outcomes = known ?? (await log.outcomes());
   return (entry) => {
-    const { revision } = outcomes.of(entry);
+    const revision = outcomes.revisionOf(entry);
     if (revision === undefined) return undefined;
     const span = spans[firstIndex(spans, ({ last }) => last >= revision)];
     return span !== undefined && span.first <= revision ? span : undefined;

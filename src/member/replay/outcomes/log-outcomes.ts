@@ -162,6 +162,16 @@ export class LogOutcomes {
     return outcome.changesKeys === true && low === high ? { ...outcome, revision: low } : outcome;
   }
 
+  /** Like the `revision` of {@link of}, but cheap enough for each entry of a log. */
+  revisionOf({ index, status }: Pick<LogEntry, 'index' | 'status'>): number | undefined {
+    const position =
+      status === 'replaced' || status === 'uncertain' ? undefined : this.#positions.of(index);
+    if (position === undefined) return undefined;
+    const { low, high } = this.#bounds.after(position);
+    const { changesKeys } = this.#distinct[this.#codes[position] as number] as Outcome;
+    return changesKeys === true && low === high ? low : undefined;
+  }
+
   /** Whether an entry is committed, which the log's own commit index may not show yet. */
   isCommitted({ index, status }: Pick<LogEntry, 'index' | 'status'>): boolean {
     return status === 'committed' || (status === 'pending' && index <= this.#committed);
