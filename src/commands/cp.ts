@@ -10,6 +10,7 @@ import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { COPY_FLAGS, copyNames, runCopy } from '../cli/write/copy-command.js';
 import { writeTarget } from '../cli/write/write-target.js';
 import { requireLastChanges } from '../tools/sources/completeness.js';
+import { requireKnownKey } from '../tools/sources/gaps.js';
 
 const FLAGS = {
   ...COPY_FLAGS,
@@ -55,6 +56,7 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
       const named = { given, flags: { ...flags, to: names.place } };
       const target = await writeTarget(await session.at(names.place), named, terminal);
       const state = source && (await stateAt(source, wanted, { ...target, writes: true }));
+      if (state) await requireKnownKey(state.source, scope, state.revision);
       await runCopy({ ...names, ...state, deletesOriginals: false }, target);
     });
   }

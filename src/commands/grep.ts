@@ -95,7 +95,12 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
     const { terminal } = this;
     const format = this.requireFormat();
     if (selection !== undefined && key !== '') {
-      throw badArguments('a selection of Kubernetes objects cannot be used with --prefix');
+      throw badArguments(
+        'a selection of Kubernetes objects cannot be used with --prefix or a key',
+        {
+          hint: 'name objects with --kind and --name, or as KIND/NAME',
+        },
+      );
     }
     const range = selection
       ? selectionScope(selection)

@@ -73,7 +73,10 @@ describe('the log of a running member', () => {
     ]);
     expect((await grep('--prefix=a/x/')).found).toHaveLength(3);
     expect((await grep('--prefix=a/x/', '--kind=txn,compaction')).found).toHaveLength(1);
-    expect((await grep('--user=root')).found).toEqual([expect.stringContaining('key:"c"')]);
+    expect((await grep('--user=root')).found).toEqual([
+      expect.stringContaining('authenticate:'),
+      expect.stringContaining('key:"c"'),
+    ]);
     expect((await grep('--kind=delete')).found).toHaveLength(1);
     expect((await grep('--kind=conf_change')).found.length).toBeLessThan(2);
     const [line = ''] = (await grep('--key=c', '-w', 'json')).found;

@@ -107,10 +107,10 @@ export async function addKeysOfSource(
  * Adds settings to the result of {@link decodeOptions}. Unlike a plain copy, this one also gets the
  * keys that are filled in later, when the session or a source is opened.
  */
-export function extendDecoding<Settings extends object>(
-  decoding: DecodeOptions,
+export function extendDecoding<Options extends DecodeOptions, Settings extends object>(
+  decoding: Options,
   settings: Settings,
-): DecodeOptions & Settings {
+): Options & Settings {
   return {
     ...decoding,
     ...settings,

@@ -26,6 +26,7 @@ import {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { LeaseTimes } from '../../tools/read/cluster-state/cluster-state.js';
+import { extendDecoding } from '../decoding/decode-flags.js';
 import type { ByteOptions } from './encoding-flags.js';
 import { type Json, JsonObject } from './go-json.js';
 import { enumName, hexId, leaseId } from './go-text.js';
@@ -162,7 +163,7 @@ export class JsonLinesPrinter extends RecordPrinter {
   override readonly format: OutputFormat = 'jsonl';
 
   constructor(options: ByteOptions) {
-    super({ ...options, hasEscapes: true, decodesValues: false });
+    super(extendDecoding(options, { hasEscapes: true, decodesValues: false }));
   }
 
   protected override recordOutput(records: Iterable<PlainObject>): Output {
@@ -181,7 +182,7 @@ export class YamlPrinter extends RecordPrinter {
   #isFirst = true;
 
   constructor(options: ByteOptions) {
-    super({ ...options, hasEscapes: true, decodesValues: true });
+    super(extendDecoding(options, { hasEscapes: true, decodesValues: true }));
   }
 
   protected override recordOutput(records: Iterable<PlainObject>): Output {
@@ -217,7 +218,7 @@ export class CsvPrinter extends RecordPrinter {
   #columns: readonly string[] | undefined;
 
   constructor(options: ByteOptions) {
-    super({ ...options, hasEscapes: false, decodesValues: false });
+    super(extendDecoding(options, { hasEscapes: false, decodesValues: false }));
   }
 
   override *getOutput(response: RangeResponse, options: GetOptions = {}): Output {

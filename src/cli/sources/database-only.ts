@@ -13,9 +13,10 @@ export async function databaseOnlyPath(
 ): Promise<string> {
   const path = await source.path();
   if (!(await isDirectory(path))) return path;
-  const { lagOf } = await import('../../tools/replay/examination/later-changes.js');
-  const lag = await lagOf(nodeFs, path, { name: source.name, readsWal: false });
-  if (lag !== undefined) terminal.error(`Warning: ${lag}\n`);
+  const { lagOfStopped, lagText } = await import('../../tools/replay/examination/database-lag.js');
+  const lag = await lagOfStopped(nodeFs, path);
+  const words = { path, name: source.name, readsWal: false };
+  if (lag !== undefined) terminal.error(`Warning: ${source.withName(lagText(lag, words))}\n`);
   return path;
 }
 

@@ -1,7 +1,8 @@
-import { keyBytes, keyText } from '../../base/bytes.js';
+import { EMPTY_BYTES, keyBytes, keyText } from '../../base/bytes.js';
 import { directoryOf, listLevel, subdirectoryOf } from '../../tools/read/list-level.js';
 import { read } from '../../tools/read/read.js';
 import { searchQuestion } from '../../tools/read/search-question.js';
+import { requireKnownKey } from '../../tools/sources/gaps.js';
 import { keyAt, prefixRange } from '../../tools/sources/source.js';
 import { leaseId } from '../output/go-text.js';
 import { unsearchedLines } from '../output/unsearched.js';
@@ -108,6 +109,8 @@ export async function keyState(source: ShownSource, query: Query): Promise<KeySt
   // the value that the compaction has kept is still the right one.
   const kept =
     wanted !== undefined && wanted < compacted && (await keyAt(source.keys, key, compacted));
+  if (wanted !== undefined)
+    await requireKnownKey(source.keys, { key, rangeEnd: EMPTY_BYTES }, wanted);
   const found = kept && kept.modRevision <= wanted ? kept : await keyAt(source.keys, key, wanted);
   if (found === undefined) return { value: undefined };
   const { version, createRevision, modRevision } = found;

@@ -1,5 +1,6 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { shownText } from '../../base/shown-key.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
 import { badArguments } from '../../cli/exit.js';
 import { directoryUsageText } from '../../cli/files/directory-usage-report.js';
@@ -121,7 +122,10 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
       const selected = scan.result();
       requireKnownKinds(selected);
       if (usage.prefixes.length === 0)
-        throw nothingSelected(selected.selector, `in ${name ?? 'the cluster'}`);
+        throw nothingSelected(
+          selected.selector,
+          `${key && `and the prefix ${shownText(key)} `}in ${name ?? 'the cluster'}`,
+        );
     }
     const most = by === 'key' && !given.has('limit') ? SHOWN_KEYS : Number(flags.limit);
     const limit = most === 0 ? usage.prefixes.length : most;

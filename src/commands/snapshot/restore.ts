@@ -52,7 +52,7 @@ export default class SnapshotRestore extends RestoreCommand {
     await withSource({ ...source, restoreWords: words, keptPrefix }, async (opened) => {
       const path = await opened.path();
       const { isDisposable, backup } = opened;
-      await restore({ path, isDisposable, backup }, member, options);
+      await restore({ path, name, isDisposable, backup }, member, options);
     });
   }
 }

@@ -1,5 +1,6 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { shownText } from '../../base/shown-key.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -116,7 +117,8 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
         display.requireComplete(limits);
         requireDecrypted(decoding);
         if (count > 0) return;
-        const where = 'in the entries that were searched';
+        const key = keys.key || flags.key;
+        const where = `${key && `and the key ${shownText(key)} `}in the entries that were searched`;
         if (objects) throw new NothingFound(EXIT_NOTHING, nothingSelected(objects, where).message);
         if (flags.user !== '') terminal.error(`Note: ${USER_NOTE}\n`);
         throw new NothingFound(EXIT_NOTHING);

@@ -16,9 +16,9 @@ import { answerRange } from '../../protocol/proto/requests/range-answer.js';
 import { limitOf, passesFilters, sortingOf } from '../../protocol/proto/requests/range-rules.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
-import { requireKnownKinds } from '../decoding/selection-matches.js';
-import { isJoined, isUncertainAt } from '../sources/abilities.js';
-import { UnknownValueError } from '../sources/gaps.js';
+import { nothingSelected, requireKnownKinds } from '../decoding/selection-matches.js';
+import { isJoined } from '../sources/abilities.js';
+import { requireKnownKey } from '../sources/gaps.js';
 import { selectedObjects, selectKeys } from '../sources/selected-objects.js';
 import { eachKey, type KeySource, type SourceRange } from '../sources/source.js';
 import { type SourceState, stateOf } from '../sources/source-diff.js';
@@ -144,7 +144,7 @@ async function timedRequest(
 async function* keysOf(
   state: SourceState,
   request: RangeRequest,
-  { selection, prefix, decoding }: RangeQuestionOptions,
+  { selection, prefix, decoding, onNotice }: RangeQuestionOptions,
 ): AsyncGenerator<KeyValue> {
   const { source, revision } = state;
   // `stateOf` is called only because it throws if a file lacks the revision. A cluster is not
@@ -153,15 +153,18 @@ async function* keysOf(
   if (source.kind !== 'cluster') await stateOf(source, revision);
   const range = { key: request.key, rangeEnd: request.rangeEnd };
   if (selection === undefined) {
-    if (range.rangeEnd.length === 0 && (await isUncertainAt(source, range, revision)))
-      throw new UnknownValueError(source, range.key, revision);
+    await requireKnownKey(source, range, revision);
     return yield* eachKey(source, { range, revision });
   }
   const keys = await selectKeys([state], selection, decoding);
   requireKnownKinds(keys);
+  let isEmpty = true;
   for await (const { keyValue } of selectedObjects(state, keys)) {
+    isEmpty = false;
     const hasPrefix = keyValue.key.subarray(0, prefix.length).equals(prefix);
     const { modRevision, createRevision } = keyValue;
     if (hasPrefix && passesFilters(request, modRevision, createRevision)) yield keyValue;
   }
+  // As for a key that does not exist, the exit code is 0.
+  if (isEmpty) onNotice?.(nothingSelected(keys.selector, `at revision ${revision}`).message);
 }

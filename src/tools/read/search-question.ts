@@ -4,11 +4,16 @@
  */
 import { matchesContent } from '../decoding/content-match.js';
 import type { Selection } from '../decoding/object-selector.js';
-import { requireKnownKinds } from '../decoding/selection-matches.js';
+import { nothingSelected, requireKnownKinds } from '../decoding/selection-matches.js';
 import { hasLog, isJoined } from '../sources/abilities.js';
 import { lossesIn, spanText } from '../sources/gaps.js';
 import { selectKeys } from '../sources/selected-objects.js';
-import { type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
+import {
+  type KeySource,
+  prefixRange,
+  type SourceRange,
+  type SourceRevisions,
+} from '../sources/source.js';
 import type { Moment } from '../sources/time/moment.js';
 import {
   firstRevision,
@@ -58,30 +63,34 @@ export function searchQuestion(
       if (searchesHistory && since === undefined && hasLog(source)) await source.supplement();
       const whole = { ...options, revision, history: searchesHistory ? { from } : undefined };
       let matches = 0;
-      for (const each of selection ? await searchesOf(source, selection, whole) : [whole]) {
+      const selected = selection && (await searchesOf(source, selection, whole));
+      for (const each of selected?.searches ?? [whole]) {
         for await (const all of searchKeys(source, each)) {
           const recent = all.filter(({ keyValue }) => keyValue.modRevision >= from);
           matches += recent.length;
           yield recent;
         }
       }
-      const lost = searchesHistory ? await lostVersions(source, from, revision) : [];
+      const lost = searchesHistory ? lostVersions(await source.revisions(), from, revision) : [];
       for (const text of lost) report({ kind: 'lost-changes', text });
+      const unmatched = selected?.unmatchedText();
+      if (unmatched !== undefined) onNotice?.(unmatched);
+      // The WAL has further values: those of refused requests, and of its unclear beginning.
+      if (searchesHistory && hasLog(source) && (matches === 0 || lost.length > 0))
+        onNotice?.('"wal grep --value" also searches the requests that made no known version');
       return { matches };
     },
   };
 }
 
-async function lostVersions(source: KeySource, from: number, to?: number): Promise<string[]> {
-  const revisions = await source.revisions();
-  const { compacted, current } = revisions;
-  const gaps = lossesIn(revisions, from, to ?? current).map(
+function lostVersions(revisions: SourceRevisions, from: number, to = revisions.current): string[] {
+  const { compacted } = revisions;
+  const gaps = lossesIn(revisions, from, to).map(
     (gap) => `versions that began and ended within ${spanText(gap)} are in no backup`,
   );
-  if (compacted <= from) return gaps;
-  // The first requests of a purged WAL have no known revision, but their values are there.
-  const more = hasLog(source) ? '; "wal grep --value" searches all requests that the WAL has' : '';
-  return [`versions that ended before revision ${compacted} are compacted${more}`, ...gaps];
+  // Revision 1 is the empty store.
+  if (compacted <= Math.max(1, from)) return gaps;
+  return [`versions that ended before revision ${compacted} are compacted`, ...gaps];
 }
 
 /** Narrows a search to some Kubernetes objects. */
@@ -89,7 +98,7 @@ async function searchesOf(
   source: KeySource,
   selection: Selection,
   whole: SearchOptions,
-): Promise<SearchOptions[]> {
+): Promise<{ readonly searches: SearchOptions[]; unmatchedText(): string | undefined }> {
   const { revision, history, decoding = {} } = whole;
   const keys = await selectKeys(
     [{ source, revision: history ? undefined : revision }],
@@ -98,11 +107,19 @@ async function searchesOf(
   );
   requireKnownKinds(keys);
   const { selector } = keys;
-  const isWanted: SearchOptions['isWanted'] = (keyValue) =>
-    selector.select(keyValue.key) !== undefined && matchesContent(selection, keyValue, decoding);
+  let hasObjects = false;
+  const isWanted: SearchOptions['isWanted'] = (keyValue) => {
+    const isSelected =
+      selector.select(keyValue.key) !== undefined && matchesContent(selection, keyValue, decoding);
+    hasObjects ||= isSelected;
+    return isSelected;
+  };
   // `keys.ranges` covers only the kinds that have objects now. The history may have deleted objects
   // of other kinds, so its search reads the whole registry.
   const ranges = history ? [prefixRange(Buffer.from(selector.prefix))] : keys.ranges;
   const pinned = revision ?? (await source.revisions()).current;
-  return ranges.map((range) => ({ ...whole, range, revision: pinned, isWanted }));
+  return {
+    searches: ranges.map((range) => ({ ...whole, range, revision: pinned, isWanted })),
+    unmatchedText: () => (hasObjects ? undefined : nothingSelected(selector, 'here').message),
+  };
 }

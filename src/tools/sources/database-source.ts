@@ -108,8 +108,10 @@ export class DatabaseSource implements UnsortedSource {
 
   shortfalls(): Shortfall[] {
     const { path, original = path } = this.#options;
+    const named = (file: string) =>
+      file.startsWith(path) ? original + file.slice(path.length) : file;
     const damage = this.#database.damage.map((each) =>
-      damageShortfall(each.file === path ? { ...each, file: original } : each),
+      damageShortfall({ ...each, file: named(each.file) }),
     );
     return this.lag === undefined ? damage : [...damage, this.lag];
   }

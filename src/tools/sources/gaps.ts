@@ -2,13 +2,14 @@ import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { extendTo, isJoined, partsIn } from './abilities.js';
+import { extendTo, isJoined, isUncertainAt, partsIn } from './abilities.js';
 import {
   type Gap,
   type KeySource,
   keyAt,
   type RevisionSpan,
   type SourceChange,
+  type SourceRange,
   type SourceRevisions,
 } from './source.js';
 
@@ -48,6 +49,20 @@ export class UnknownValueError extends ToolError {
     const message = `the WAL of ${name} does not show what ${shownKey(key)} was at revision ${revision}`;
     super('failed', message, { hint: 'another --from adds a backup of that time' });
   }
+}
+
+/**
+ * Call it before a single key is read as a part of a state, because a log answers such a read with
+ * no key if it does not show the value.
+ * @throws UnknownValueError
+ */
+export async function requireKnownKey(
+  source: KeySource,
+  range: SourceRange,
+  revision: number,
+): Promise<void> {
+  if (range.rangeEnd.length === 0 && (await isUncertainAt(source, range, revision)))
+    throw new UnknownValueError(source, range.key, revision);
 }
 
 /**

@@ -166,7 +166,11 @@ export class LogSource implements LoggedSource, UnsortedSource {
       isLookUp ? undefined : request.range,
     );
     const page = await source.page({ ...request, revision });
-    return { ...page, revision: request.revision ?? page.revision };
+    // A value that may be wrong is as unknown as one that is older than the log.
+    const isInDoubt =
+      isLookUp && (await this.isUncertain(request.range, request.revision ?? Infinity));
+    const keyValues = isInDoubt ? [] : page.keyValues;
+    return { ...page, keyValues, revision: request.revision ?? page.revision };
   }
 
   async pageSoFar(request: PageRequest): Promise<KeyPage> {

@@ -7,10 +7,12 @@ import {
   databasePath,
   UndecidedDatabaseError,
 } from '../files/database/database.js';
-import { lagOf, writeCaughtUp } from '../replay/examination/later-changes.js';
+import { type Lag, lagOfStopped, lagText } from '../replay/examination/database-lag.js';
+import { writeCaughtUp } from '../replay/examination/later-changes.js';
 import type { Shortfall } from './completeness.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
 import { LogSource } from './log-source.js';
+import { recordedTimes } from './recorded-times.js';
 import type { KeySource } from './source.js';
 
 export interface FileSourceOptions extends DatabaseSourceOptions {
@@ -43,16 +45,18 @@ export async function openFiles(options: FileSourceOptions): Promise<KeySource> 
   const { fs, path, walDirectory, revision = Number.POSITIVE_INFINITY } = options;
   const files =
     walDirectory === undefined ? await logAt(fs, path) : await findLog(fs, walDirectory);
-  if (files === undefined) return openAsStored(options, path);
+  if (files === undefined) return openAsStored(options, path, await lagOfStopped(fs, path));
   const pathIsLog = walDirectory === undefined && (!files.isWhole || files.directory === path);
   const isLogNamed = pathIsLog || walDirectory !== undefined;
   const directory = walDirectory === undefined ? files.dataDirectory : path;
   const file = directory === undefined ? undefined : await databaseIn(fs, directory, walDirectory);
   const dataDirectory = file === undefined ? undefined : directory;
+  // Only the WAL decides between two databases, and the directory may not have it.
+  const own = walDirectory === undefined ? dataDirectory : file;
+  const lag = own === undefined ? undefined : await lagOfStopped(fs, own, files.directory);
+  if (own !== undefined && lag?.fault?.kind === 'foreign') return openAsStored(options, own, lag);
   const stored =
-    dataDirectory === undefined || file === undefined
-      ? undefined
-      : await openMemberDatabase(options, { dataDirectory, file }, files, isLogNamed);
+    own === undefined ? undefined : await openCaughtUp(options, { own, lag, files }, isLogNamed);
   const log = walDirectory ?? path;
   const source = new LogSource({ ...options, log, dataDirectory }, stored);
   try {
@@ -69,31 +73,33 @@ export async function openFiles(options: FileSourceOptions): Promise<KeySource> 
  * A member's database may lag behind its log. If so, a temporary copy with the missing changes is
  * opened in its place.
  */
-async function openMemberDatabase(
+async function openCaughtUp(
   options: FileSourceOptions,
-  { dataDirectory, file }: { readonly dataDirectory: string; readonly file: string },
-  { isWhole, directory }: LogFiles,
+  { own, lag, files }: { own: string; lag: Lag | undefined; files: LogFiles },
   isLogNamed: boolean,
 ): Promise<DatabaseSource> {
-  const { fs, temporary, walDirectory, onLag } = options;
+  const { fs, temporary, onLag } = options;
   const copy = join(temporary, 'caught-up');
-  const caughtUp = isWhole
-    ? await writeCaughtUp(fs, { dataDirectory, walDirectory: directory }, copy, isLogNamed)
-    : undefined;
-  // Only the WAL decides between two databases, and the directory may not have it.
-  const own = walDirectory === undefined ? dataDirectory : file;
-  if (caughtUp === undefined) return openAsStored(options, own);
+  const canApply = lag !== undefined && lag.fault === undefined && files.isWhole;
+  const caughtUp = canApply && (await writeCaughtUp(fs, lag, files.directory, copy, isLogNamed));
+  if (!caughtUp) return openAsStored(options, own, lag);
   if (caughtUp.warning !== undefined) onLag?.(caughtUp.warning);
   return DatabaseSource.open({ ...options, path: caughtUp.path ?? own });
 }
 
 /** Opens a database without the changes of a WAL. A state that it has is right all the same. */
-async function openAsStored(options: FileSourceOptions, path: string): Promise<DatabaseSource> {
-  const { revision = Number.POSITIVE_INFINITY, lastRevision = revision } = options;
-  const source = await DatabaseSource.open({ ...options, path });
+async function openAsStored(
+  options: FileSourceOptions,
+  path: string,
+  lag: Lag | undefined,
+): Promise<DatabaseSource> {
+  if (lag === undefined) return DatabaseSource.open({ ...options, path });
+  const { fs, revision = Number.POSITIVE_INFINITY, lastRevision = revision } = options;
+  const storedTimes = () => recordedTimes(fs, lag.dataDirectory);
+  const source = await DatabaseSource.open({ ...options, path, storedTimes });
   try {
     const readsEnd = lastRevision === Infinity || lastRevision > (await source.revisions()).current;
-    source.lag = readsEnd ? await lagShortfall(options) : undefined;
+    if (readsEnd) source.lag = await lagShortfall(options, lag);
     return source;
   } catch (error) {
     await source.close();
@@ -101,17 +107,16 @@ async function openAsStored(options: FileSourceOptions, path: string): Promise<D
   }
 }
 
-/** Returns why a database that is read without a WAL may lack the last changes, if it may. */
-export async function lagShortfall({
-  fs,
-  path,
-  name,
-  walDirectory,
-}: Pick<FileSourceOptions, 'fs' | 'path' | 'name' | 'walDirectory'>): Promise<
-  Shortfall | undefined
-> {
-  const text = await lagOf(fs, path, { walDirectory, name, readsWal: true });
-  if (text === undefined) return undefined;
+export async function lagShortfall(
+  {
+    fs,
+    path,
+    name,
+    walDirectory,
+  }: Pick<FileSourceOptions, 'fs' | 'path' | 'name' | 'walDirectory'>,
+  lag: Lag,
+): Promise<Shortfall> {
+  const text = lagText(lag, { path, name, walDirectory, readsWal: true });
   // Whoever names the file has chosen the database as it is.
   const isFile = (await fs.stat(path))?.isDirectory !== true;
   return { kind: isFile ? 'caveat' : 'stale-database', text };

@@ -3,7 +3,7 @@ import { ToolError } from '../../base/tool-error.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { lastUninstall } from '../kubernetes/objects/last-uninstall.js';
-import { gapAround } from '../sources/gaps.js';
+import { gapAround, requireKnownKey } from '../sources/gaps.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
 import { chosenStateOf, type TimeOptions, type WantedState } from '../sources/time/time-report.js';
@@ -70,6 +70,7 @@ export async function chooseUndeletion(request: UndeleteRequest): Promise<Undele
   if (last) return last;
   const state = await chosenStateOf(source, wanted, times);
   if (selection === undefined) {
+    await requireKnownKey(source, range, state.revision);
     for (const line of await warningsAbout(state, range)) onNotice?.(line);
     return { kind: 'keys', state };
   }

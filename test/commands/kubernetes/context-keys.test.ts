@@ -36,6 +36,7 @@ async function withContext() {
 
 it.each([
   ['get', KEY, '-w=k8s'],
+  ['get', KEY, '-w=yaml'],
   ['history', KEY],
   ['history', KEY, '--since=2000-01-01T00:00:00Z'],
   ['grep', 'Opaque', '--show-secrets'],

@@ -1,10 +1,18 @@
-import { cp, rename, rm } from 'node:fs/promises';
+import { cp, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { create } from 'tar';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { errnoError } from '../../../src/base/platform/errno.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { openSource, planRestore } from '../../../src/tools.js';
 import { PATIENT_FLAGS } from '../../support/patience.js';
 import { tempDir } from '../../support/temp-dir.js';
-import { flip, writeMember } from '../../tools/replay/written-member.js';
+import {
+  flip,
+  type WrittenMember,
+  writeMember,
+  zeroPage,
+} from '../../tools/replay/written-member.js';
 import { startMember } from '../past/support.js';
 import { etcdkit } from '../stored-state/support.js';
 
@@ -17,6 +25,16 @@ async function splitMember(writes = WRITES) {
   const wal = `${path}-wal`;
   await rename(dirname(log), wal);
   return { path, wal, database };
+}
+
+/** Root may open every file, so the refusal is staged. */
+function forbid(file: string): void {
+  const { open } = nodeFs;
+  const spy = vi.spyOn(nodeFs, 'open').mockImplementation(async (path, options) => {
+    if (path === file) throw errnoError('EACCES', 'open', path);
+    return open.call(nodeFs, path, options);
+  });
+  onTestFinished(() => spy.mockRestore());
 }
 
 async function target() {
@@ -70,6 +88,15 @@ describe('a data directory without its WAL', () => {
     expect((await etcdkit(`get /a --from=${join(home, 'copy.db')}`)).stderr).toBe('');
   });
 
+  it('has the times that an etcdkit member has recorded', async () => {
+    const home = await tempDir();
+    const member = await startMember(join(home, 'm'), [`--wal-dir=${join(home, 'wal')}`]);
+    await member.put('/a', 'b');
+    await member.stop();
+    const { stdout } = await etcdkit(`history /a --since=1h -w=jsonl --from=${join(home, 'm')}`);
+    expect(stdout).toContain('time_not_before');
+  });
+
   it('does not let history claim that nothing has changed', async () => {
     const { path } = await splitMember([...WRITES, 'put /new x']);
     const { stdout, stderr } = await etcdkit(`history /new --from=${path}`);
@@ -94,15 +121,6 @@ describe.each([
     expect([accepted.exitCode, await value(key)], accepted.stderr).toEqual([0, 'first']);
   });
 
-  it('writes nothing if the WAL is there, but cannot be applied', async () => {
-    const { path, log } = await writeMember([...WRITES, 'put /last x'], { applied: 12 });
-    await flip(log, 'second');
-    const { run, value } = await target();
-    const { stderr } = await run(`${line} --from=${path}`);
-    expect(stderr).toContain('nothing was written: the database lacks later changes');
-    expect(await value(key)).toBeUndefined();
-  });
-
   it('only warns if the user has named the file itself', async () => {
     const { database } = await splitMember();
     const { run, value } = await target();
@@ -122,6 +140,79 @@ it('the exported restore refuses a directory without its WAL, unless it is given
   } finally {
     for (const source of [cluster, alone, chosen]) await source.close();
   }
+});
+
+describe.each<[string, (member: WrittenMember) => Promise<unknown>, string]>([
+  ['is cut off', ({ log }) => truncate(log, 200), 'before its database'],
+  ['is empty', ({ log }) => truncate(log, 0), 'before its database'],
+  ['has only zeros', ({ log }) => writeFile(log, Buffer.alloc(4096)), 'before its database'],
+  ['is damaged', ({ log }) => flip(log, 'second'), 'damaged or incomplete after entry 12'],
+  ['is closed to this user', async ({ log }) => forbid(log), 'EACCES'],
+  [
+    "is another member's",
+    async ({ log }) =>
+      cp((await writeMember(WRITES.with(2, 'put /mode third'), { id: 9 })).log, log),
+    'does not list',
+  ],
+])('a data directory whose WAL %s', (_, spoil, words) => {
+  it('is read with a warning, and is not copied', async () => {
+    const member = await writeMember([...WRITES, 'put /last x'], { applied: 12 });
+    await spoil(member);
+    const stderr = expect.stringContaining(words);
+    const from = `--from=${member.path}`;
+    expect(await etcdkit(`get /mode ${from}`)).toEqual({
+      stdout: '/mode\nfirst\n',
+      stderr,
+      exitCode: 0,
+    });
+    expect(await etcdkit(`hashkv ${from}`)).toMatchObject({ stderr });
+    const restored = await etcdkit(
+      `snapshot restore ${member.path} --skip-hash-check --data-dir=${member.path}.new`,
+    );
+    expect(restored.stderr).toMatch(/Warning: .*(last changes may be missing|lacks later changes)/);
+    const { run, value } = await target();
+    expect(await run(`undelete /mode ${from}`)).toMatchObject({ stderr, exitCode: 1 });
+    expect(await value('/mode')).toBeUndefined();
+  });
+});
+
+it('a member that its database does not list yet is read with its WAL', async () => {
+  const { path, database } = await writeMember(WRITES, { id: 2, voters: 2, applied: 0 });
+  await cp((await writeMember(WRITES, { applied: 1 })).database, database);
+  const { stdout, stderr } = await etcdkit(`get /mode --from=${path}`);
+  expect([stdout, stderr]).toEqual(['/mode\nsecond\n', '']);
+});
+
+it('messages about an archive name the archive', async () => {
+  const { path, database } = await writeMember(WRITES, { applied: 12 });
+  const archive = `${path}.tgz`;
+  await create({ file: archive, gzip: true, cwd: path }, ['member']);
+  const restored = await etcdkit(
+    `snapshot restore ${archive} --skip-hash-check --data-dir=${path}.new`,
+  );
+  expect(restored.stderr).toContain(`etcdkit salvage ${archive} `);
+  await zeroPage(database, 'first');
+  await create({ file: archive, gzip: true, cwd: path }, ['member']);
+  expect((await etcdkit(`ls --from=${archive}`)).stderr).toContain(
+    `${archive}/member/snap/db is damaged`,
+  );
+});
+
+it('a value that a purged WAL leaves in doubt is neither shown nor copied', async () => {
+  const older = ['put /old x', 'put /gone x'];
+  const doubtful = ['put /key bad', 'either /old /key good'];
+  const { path } = await writeMember(
+    [...older, ...doubtful, 'put /key last', 'put /old y', 'compact 7'],
+    { logFrom: 13 },
+  );
+  const { run, value } = await target();
+  for (const line of ['get /key', 'cp /key /key', 'undelete /key --exact']) {
+    const { stderr } = await run(`${line} --rev=5 --from=${path}`);
+    expect(stderr, line).toContain('does not show what /key was');
+  }
+  expect(await value('/key')).toBeUndefined();
+  const { stdout } = await etcdkit(`history /key --start-rev=6 -w=jsonl --from=${path}`);
+  expect([stdout.includes('last'), stdout.includes('bad')]).toEqual([true, false]);
 });
 
 describe('diff --wal-dir', () => {

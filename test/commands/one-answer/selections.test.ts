@@ -53,3 +53,22 @@ it('history says that --user selects nothing, unless it is clearly a login', asy
   expect(await said('alice')).toContain('selects no changes');
   expect(await said('alice:pw')).not.toContain('selects no changes');
 });
+
+it.each(['get', 'grep Lease', 'history', 'wal grep', 'data du', 'diff --rev=1 --to=2'])(
+  '%s says if no object matches, and only then',
+  async (line) => {
+    const { path } = await leaseMember();
+    const said = async (name: string) =>
+      (await etcdkit(`${line} -n shop lease/${name} --from=${path}`)).stderr;
+    expect(await said('other')).toContain('no Kubernetes object');
+    expect(await said('web')).not.toContain('no Kubernetes object');
+  },
+);
+
+it('wal grep proves a nested put by the row that a compaction has kept', async () => {
+  const requests = ['put /old x', 'put /a x', 'either /old /key kept', 'put /old y', 'compact 5'];
+  const { path } = await writeMember(requests, { logFrom: 12 });
+  const { stdout } = await etcdkit(`wal grep /key --summary --fields --from=${path}`);
+  // Both branches have the same put, and a compacted revision may have had further rows.
+  expect(stdout).toMatch(/ 4 {2}put \/key and maybe 1 more write/);
+});

@@ -25,7 +25,9 @@ function excusesOf(life: Life, source: Source, question: Question): RegExp[] {
     excuses.push(/compacted|do not have revision/);
   // A WAL without its beginning does not show the older keys, nor the conditions on them.
   if (logStart !== undefined && logStart > 1 && (needs < life.compacted || question.isOfLog))
-    excuses.push(/the log begins|does not show|may have made|maybe put|"unknown"|wal grep/);
+    excuses.push(
+      /the log begins|does not show|may have made|maybe put|"unknown"|also searches the requests/,
+    );
   return excuses;
 }
 

@@ -37,7 +37,8 @@ const FIRST = 11;
 
 /**
  * One of `put KEY VALUE [LEASE]`, `del KEY`, `del PREFIX/`, `if MOD KEY VALUE`, `was OLD KEY VALUE`,
- * `delif MOD KEY`, `grant ID`, `revoke ID`, `compact REVISION`, `user NAME HASH`, and `term N`, the first entry of a
+ * `delif MOD KEY`, `either OTHER KEY VALUE`, a put in both branches of an inner transaction that tests
+ * OTHER, `grant ID`, `revoke ID`, `compact REVISION`, `user NAME HASH`, and `term N`, the first entry of a
  * leader. Only for a log: `version V`, `role NAME`, `give USER ROLE`, `enable`, `garbage`, `v2`, and
  * `nested USER KEY VALUE`, a put in an inner transaction.
  */
@@ -180,6 +181,13 @@ export function dataOf([verb, a = '', b = '', c = '0']: readonly string[], index
       return wrap('compaction', CompactionRequest.encode({ revision: Number(a), physical: false }));
     case 'nested':
       return txn(operation.txn({ success: [operation.put({ key: b, value: c })] }));
+    case 'either': {
+      const [success, failure] = [
+        [operation.put({ key: b, value: c })],
+        [operation.put({ key: b, value: c })],
+      ];
+      return txn(operation.txn({ compare: [compare(a, 'version', '=', 1)], success, failure }));
+    }
     case 'user':
       return wrap(
         'authUserAdd',
@@ -216,6 +224,7 @@ class Model {
     if (verb === 'put' && (c === '0' || this.#leases.has(BigInt(c)))) this.#put(a, b, BigInt(c));
     if (verb === 'if' && (this.#keys.get(b)?.modRevision ?? 0) === Number(a)) this.#put(b, c, 0n);
     if (verb === 'was' && this.#keys.get(b)?.value.toString() === a) this.#put(b, c, 0n);
+    if (verb === 'either') this.#put(b, c, 0n);
     if (verb === 'del') this.#delete((key) => (a.endsWith('/') ? key.startsWith(a) : key === a));
     if (verb === 'delif')
       this.#delete((key) => key === b && this.#keys.get(b)?.modRevision === Number(a));

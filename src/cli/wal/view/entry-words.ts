@@ -44,7 +44,8 @@ export function requestWords(described: DescribedEntry, members: Members): strin
   const [first] = writes;
   if (first !== undefined && logged.kind !== 'leaseRevoke') {
     const more = writes.length - 1 + moreWrites;
-    return writeWords(first) + (more > 0 ? ` and ${counted(more, 'more write')}` : '');
+    const doubt = !first.isAlternative && writes.some((each) => each.isAlternative) ? 'maybe ' : '';
+    return writeWords(first) + (more > 0 ? ` and ${doubt}${counted(more, 'more write')}` : '');
   }
   switch (logged.kind) {
     case 'conf':

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { type AlarmName, alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
@@ -10,7 +11,7 @@ import {
 } from '../../files/snapshot-restore/data-directories.js';
 import { unpackingPrefix } from '../../files/snapshot-restore/restore-target.js';
 import { snapshotFileOf } from '../../files/snapshot-restore/snapshot-file.js';
-import { laterChanges } from '../../replay/examination/later-changes.js';
+import { lagOf, lagText } from '../../replay/examination/database-lag.js';
 import { endsWithBump, hasKubernetesData } from '../kubernetes-data.js';
 import { fitQuota } from './fit-quota.js';
 import { KnownMembers, outdatedMembersText } from './known-members.js';
@@ -18,6 +19,8 @@ import type { RecoveredSnapshot } from './recovered-snapshot.js';
 
 /** The snapshot or database to restore. */
 export interface RestoreInput extends Pick<DirectoryOptions, 'path' | 'isDisposable'> {
+  /** What the user calls it, if `path` is a temporary copy. */
+  readonly name?: string | undefined;
   /** Set if the file was unpacked from a backup. */
   readonly backup: RecoveredSnapshot | undefined;
 }
@@ -104,7 +107,7 @@ export async function restore(
   const alarms = await warnOfAlarms(restored, options);
   for (const notice of notices) options.onNotice(notice);
   await warnOfMissingBump(restored, options);
-  if (!isDisposable) await warnOfLaterChanges(path, options);
+  if (!isDisposable) await warnOfLaterChanges(input, options);
   return { members, alarms };
 }
 
@@ -185,12 +188,19 @@ async function warnOfMissingBump(path: string, options: RestoreOptions): Promise
 }
 
 /** A database that is taken from a member's data directory may lag behind the WAL there. */
-async function warnOfLaterChanges(path: string, { onNotice }: RestoreOptions): Promise<void> {
-  const later = await laterChanges(nodeFs, path);
-  if (later === undefined) return;
-  const { dataDirectory, appliedIndex, lastIndex } = later;
+async function warnOfLaterChanges(
+  { path, name }: RestoreInput,
+  { onNotice }: RestoreOptions,
+): Promise<void> {
+  const lag = await lagOf(nodeFs, path);
+  if (lag === undefined) return;
+  const { appliedIndex, lastIndex } = lag;
+  const isNamed = resolve(lag.dataDirectory) === resolve(path);
+  const directory = isNamed ? (name ?? path) : lag.dataDirectory;
   onNotice(
-    `Warning: the restored database lacks later changes: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. To get those too, run "etcdkit salvage ${shellWord(dataDirectory)} --to NEW_DATA_DIR" instead.`,
+    lastIndex === undefined
+      ? `Warning: ${lagText(lag, { path, name, readsWal: false })}`
+      : `Warning: the restored database lacks later changes: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. To get those too, run "etcdkit salvage ${shellWord(directory)} --to NEW_DATA_DIR" instead.`,
   );
 }
 

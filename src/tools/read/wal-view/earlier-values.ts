@@ -16,7 +16,7 @@ import { type RequestedWrite, requestedWrites } from '../../replay/outcomes/requ
 /** The values that were written longest ago are forgotten beyond these limits. */
 const MAX_BYTES = 32 * 1024 * 1024;
 const MAX_KEYS = 20_000;
-/** A revision with more changes than this is not compared with its request. */
+/** At most this many changes of a revision are compared with its request. */
 const MAX_CHANGES = 1000;
 
 /**
@@ -56,23 +56,28 @@ export class EarlierValues {
   }
 
   /**
-   * Decides between the alternative writes of a request, if the database still has the revision
-   * that it made. The WAL alone often cannot, because the compared keys are older than it.
+   * Decides between the alternative writes of a request, as far as the database has the
+   * revision that it made. The WAL alone often cannot, because the compared keys are older than it.
    */
   async madeWrites(writes: RequestedWrite[], { revision }: Outcome): Promise<RequestedWrite[]> {
     if (revision === undefined || !writes.some(({ isAlternative }) => isAlternative)) return writes;
-    const changes = await this.#read((database) => changesAt(database, revision));
-    if (changes === undefined) return writes;
-    const made: RequestedWrite[] = [];
-    // The certain writes take their changes first. No key changes twice in a revision.
-    const left = new Set(changes);
-    const takes = ({ write }: RequestedWrite): boolean =>
-      changes.filter((change) => isMadeBy(change, write) && left.delete(change)).length > 0;
-    for (const each of writes) if (!each.isAlternative) takes(each);
-    for (const each of writes) {
-      if (!each.isAlternative || takes(each)) made.push({ ...each, isAlternative: false });
-    }
-    return left.size === 0 ? made : writes;
+    const stored = await this.#read((database) => changesAt(database, revision, writes.length));
+    if (stored === undefined) return writes;
+    // No key changes twice in a revision, so each change proves one write: a certain one, if any.
+    const left = new Set(stored.changes);
+    const takesChanges = ({ write }: RequestedWrite): boolean =>
+      [...left].filter((change) => isMadeBy(change, write) && left.delete(change)).length > 0;
+    const certain = writes.filter(({ isAlternative }) => !isAlternative);
+    for (const each of certain) takesChanges(each);
+    const made = new Set([
+      ...certain,
+      ...writes.filter((each) => each.isAlternative && takesChanges(each)),
+    ]);
+    const isProved = stored.isWhole && left.size === 0;
+    return writes.flatMap((each) => {
+      if (made.has(each)) return { ...each, isAlternative: false };
+      return isProved ? [] : each;
+    });
   }
 
   take(logged: LoggedRequest, outcome: Outcome): void {
@@ -147,22 +152,27 @@ interface StoredChange {
   readonly value: Buffer | undefined;
 }
 
-/** Returns undefined if the database has not reached or has compacted a revision, or it is huge. */
+/**
+ * Returns the changes of a revision. Of a compacted one, only those are left that no later one has
+ * replaced; they are looked for among the first `count`.
+ */
 async function changesAt(
   database: Database,
   revision: number,
-): Promise<StoredChange[] | undefined> {
-  const { bucket, compactRevision, currentRevision } = await openKeyspace(database);
-  if (revision <= compactRevision || revision > currentRevision) return undefined;
+  count: number,
+): Promise<{ readonly changes: readonly StoredChange[]; readonly isWhole: boolean }> {
+  const { bucket, compactRevision } = await openKeyspace(database);
+  const isCompacted = revision <= compactRevision;
   const changes: StoredChange[] = [];
-  for (let sub = 0; sub <= MAX_CHANGES; sub++) {
+  for (let sub = 0; sub < Math.min(MAX_CHANGES, isCompacted ? count : Infinity); sub++) {
     const put = await bucket?.get(encodeRevisionKey(revision, sub));
     const row = put ?? (await bucket?.get(encodeRevisionKey(revision, sub, true)));
-    if (row === undefined) return sub === 0 ? undefined : changes;
+    if (row === undefined && !isCompacted) return { changes, isWhole: sub > 0 };
+    if (row === undefined) continue;
     const { key, value } = KeyValue.decode(row);
     changes.push({ key: keyText(key), value: put && value });
   }
-  return undefined;
+  return { changes, isWhole: false };
 }
 
 function isMadeBy({ key, value }: StoredChange, write: KeyWrite): boolean {
