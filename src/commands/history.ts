@@ -1,4 +1,5 @@
 import type { Flags } from '../base/flags/declaration.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
 import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
@@ -16,6 +17,7 @@ import { RECORD_FORMATS, recordFormatOf } from '../cli/output/key-records.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { type HistorySummary, historyQuestion } from '../tools/read/history-question.js';
+import { isEndpoint } from '../tools/sources/endpoint-text.js';
 import { actionsQuestion } from '../tools/write/actions/actions-question.js';
 
 /**
@@ -64,12 +66,13 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     const asked = historyArguments(input);
     const { names, range, selection, period } = asked;
     const format = this.requireFormat();
-    // In `wal grep`, the same flag selects.
-    if (names.length > 0 && /^[^:]+$/.test(String(this.parsedArguments.flags.user)))
-      terminal.error('Note: --user logs in, and selects no changes; "wal grep --user" does that\n');
     const reading = { readsChanges: true, state: asked.end };
     const atEnd = { terminal, format, flags: { ...flags, rev: asked.end.revision ?? 0 } };
     const { request, wanted } = await stateRequest(names, atEnd, reading);
+    // In `wal grep`, the same flag selects. With a password, it is clearly meant as a login.
+    const namesUser = /^[^:]+$/.test(String(this.parsedArguments.flags.user));
+    if (namesUser && request && !(await isEndpoint(nodeFs, String(request.location))))
+      terminal.error('Note: --user logs in, and selects no changes; "wal grep --user" does that\n');
     const decoding = await decodeOptions(flags);
     const isForPerson = format === 'simple' && terminal.outIsTerminal === true;
     const layout = historyLayout(input, asked, wanted, isForPerson);

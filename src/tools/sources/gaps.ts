@@ -61,7 +61,8 @@ export async function requireKnownKey(
   range: SourceRange,
   revision: number,
 ): Promise<void> {
-  if (range.rangeEnd.length === 0 && (await isUncertainAt(source, range, revision)))
+  if (range.rangeEnd.length > 0 || !(await isUncertainAt(source, range, revision))) return;
+  if ((await keyAt(source, range.key, revision)) === undefined)
     throw new UnknownValueError(source, range.key, revision);
 }
 

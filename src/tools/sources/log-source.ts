@@ -167,8 +167,10 @@ export class LogSource implements LoggedSource, UnsortedSource {
     );
     const page = await source.page({ ...request, revision });
     // A value that may be wrong is as unknown as one that is older than the log.
+    const [found] = isLookUp && source !== this.database ? page.keyValues : [];
     const isInDoubt =
-      isLookUp && (await this.isUncertain(request.range, request.revision ?? Infinity));
+      found &&
+      (await this.#mayHaveChanged(request.range, found, request.revision ?? page.revision));
     const keyValues = isInDoubt ? [] : page.keyValues;
     return { ...page, keyValues, revision: request.revision ?? page.revision };
   }
@@ -284,6 +286,14 @@ export class LogSource implements LoggedSource, UnsortedSource {
       );
     }
     return [rebuilt.source, Math.min(wanted, rebuilt.revision)];
+  }
+
+  /** Whether an uncertain change may have replaced a rebuilt value by a revision. */
+  async #mayHaveChanged(range: SourceRange, found: KeyValue, revision: number): Promise<boolean> {
+    const keys = boundsOf(range);
+    return (await this.#openRebuilt()).uncertainties.some(
+      (each) => (each.lastChange ?? 0) >= found.modRevision && affectsState(each, keys, revision),
+    );
   }
 
   /** Adds a line to the shortfalls for each kind of uncertainty that affects an answer. */

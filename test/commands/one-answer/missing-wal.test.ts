@@ -215,6 +215,21 @@ it('a value that a purged WAL leaves in doubt is neither shown nor copied', asyn
   expect([stdout.includes('last'), stdout.includes('bad')]).toEqual([true, false]);
 });
 
+it('a value that a purged WAL proves is shown, although an old lease has ended with unknown keys', async () => {
+  const older = ['grant 1', 'put /event x 1'];
+  const logged = [
+    'put /key first',
+    'put /key second',
+    'put /kept x',
+    'revoke 1',
+    'put /key last',
+    'compact 7',
+  ];
+  const { path } = await writeMember([...older, ...logged], { logFrom: 13 });
+  const { stdout } = await etcdkit(`history / --prefix --start-rev=4 -w=jsonl --from=${path}`);
+  expect(stdout).toContain('"prev_value":"first"');
+});
+
 describe('diff --wal-dir', () => {
   it('belongs to the data directory, on either side', async () => {
     const { path, wal, database } = await splitMember();
