@@ -31,7 +31,7 @@ const OBJECTS: Record<string, [apiVersion: string, kind: string]> = {
   '/registry/deployments/lab/web': ['apps/v1', 'Deployment'],
   '/registry/configmaps/shop/web': ['v1', 'ConfigMap'],
 };
-export const KEYS = [...PLAIN_KEYS, ...Object.keys(OBJECTS)];
+const KEYS = [...PLAIN_KEYS, ...Object.keys(OBJECTS)];
 const STEPS = [
   'put',
   'put',
@@ -86,6 +86,7 @@ export class Life {
     await kv.compact({ revision: this.compacted, physical: true });
   }
 
+  /** @param named the key. With any name, `lease` takes a lock. */
   async step({ kv, lease }: Client, kind: string, named?: string): Promise<void> {
     const key = named ?? this.pick(kind === 'put' ? KEYS : PLAIN_KEYS);
     const present = this.at(this.revision);
@@ -95,7 +96,9 @@ export class Life {
       const put = this.#put(key);
       this.#commit(await kv.put(put), [put]);
     } else if (kind === 'lease') {
-      const put = { ...this.#put(key), lease: BigInt(++this.#count) };
+      const id = BigInt(++this.#count);
+      const lock = `/lock/${id.toString(16)}`;
+      const put = { ...this.#put(named === undefined ? this.pick([key, lock]) : lock), lease: id };
       await lease.grant({ ID: put.lease, TTL: 3600 });
       this.leases.add(put.lease);
       this.#commit(await kv.put(put), [put]);

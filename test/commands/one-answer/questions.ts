@@ -8,7 +8,7 @@ import type { Change, Life, Version } from './life.js';
 import type { Source } from './sources.js';
 
 /** What a command or the web UI has answered. `found` is undefined if it has failed. */
-export interface Answer {
+interface Answer {
   readonly found: unknown;
   /** Its warnings, notes and errors. */
   readonly said: string;
@@ -79,7 +79,10 @@ export function commandQuestions(life: Life, source: Source, live: Source): Ques
       const { stdout, stderr, exitCode } = await etcdkit(`${line} ${words}`);
       // For these commands, 1 is an answer.
       const isAnswer = exitCode === 0 || (exitCode === 1 && /^(diff|grep|wal grep)/.test(line));
-      const doubts = stdout.match(/"compacted":[1-9]|"outcome":"unknown"|maybe put/g) ?? [];
+      // An applied request lacks its revision if the WAL does not prove it.
+      const doubts =
+        stdout.match(/"compacted":[1-9]|"outcome":"unknown"|"applied","changed_keys"|maybe put/g) ??
+        [];
       return { found: isAnswer ? read(stdout) : undefined, said: [stderr, ...doubts].join() };
     },
   });
@@ -216,6 +219,33 @@ export function commandQuestions(life: Life, source: Source, live: Source): Ques
       };
     },
   };
+  const asStored = { isOfDatabase: true };
+  const ofFiles = [
+    question(
+      'top /app/ --prefix -w=json',
+      (text) =>
+        recordsOf(text)
+          .map((each) => each.key ?? each.prefix)
+          .sort(),
+      { expected: levelOf(latest) },
+    ),
+    question(
+      'hashkv -w=json',
+      (text) => JSON.parse(text).hashRevision,
+      { expected: last, ...asStored },
+      location,
+    ),
+    question(
+      'snapshot status -w=json',
+      (text) => JSON.parse(text).revision,
+      { expected: last, ...asStored },
+      location,
+    ),
+  ];
+  if (logStart !== undefined) {
+    const lastOf = (text: string) => recordsOf(text).findLast((each) => each.revision)?.revision;
+    ofFiles.push(question('dump-logs -w=json --outcomes', lastOf, { expected: last }, ofLog));
+  }
   // A server sorts only the first keys by name, unless it is given an order.
   const order = source === live ? ' --order=ASCEND' : '';
   return [
@@ -237,6 +267,18 @@ export function commandQuestions(life: Life, source: Source, live: Source): Ques
       { expected: source.leases.toSorted() },
     ),
     manifests,
+    question('holders -w=jsonl', (text) => [...new Set(text.match(/\/lock\/[\da-f]+/g))].sort(), {
+      expected: latest.flatMap(({ key }) => (key.startsWith('/lock/') ? key : [])),
+    }),
+    question(
+      'cp /app/ /copy/ --prefix --dry-run --without-leases -w=json',
+      (text) => JSON.parse(text).copied,
+      {
+        expected: latest.filter(({ key }) => key.startsWith('/app/')).length,
+      },
+      `${from} --endpoints=${live.location}`,
+    ),
+    ...(source === live ? [] : ofFiles),
   ];
 }
 

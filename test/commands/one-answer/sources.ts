@@ -84,7 +84,8 @@ export async function makeSources(
     // A deletion would make etcd commit its database.
     for (const key of ['/app/a', '/registry/deployments/shop/web'])
       await life.step(client, 'put', key);
-    for (const kind of ['lease', 'put']) await life.step(client, kind);
+    await life.step(client, 'lease', 'a lock');
+    await life.step(client, 'put');
   });
 
   const copy = async (name: string, wal = join(name, 'member', 'wal')): Promise<string> => {

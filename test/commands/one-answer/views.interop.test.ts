@@ -26,7 +26,7 @@ function excusesOf(life: Life, source: Source, question: Question): RegExp[] {
   // A WAL without its beginning does not show the older keys, nor the conditions on them.
   if (logStart !== undefined && logStart > 1 && (needs < life.compacted || question.isOfLog))
     excuses.push(
-      /the log begins|does not show|may have made|maybe put|"unknown"|also searches the requests/,
+      /the log begins|does not show|may have made|maybe put|"unknown"|"applied"|also searches the requests/,
     );
   return excuses;
 }
