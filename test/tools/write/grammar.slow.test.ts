@@ -47,7 +47,7 @@ it.each([
     const result = await run(line);
     // The keys of a history are written in one burst, and so look like one action.
     const others = result.stderr.replace(
-      /^Warning: .* seems to include changes.*\n( {2}.*\n)+to include it: .*\n/m,
+      /^Warning: .* seems to include changes.*\n( {2}.*\n)+to include it: .*\n(this covers .*\n)?/m,
       '',
     );
     expect({ ...result, stderr: others }).toMatchObject({
