@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { errorMessage } from '../../base/errors.js';
+import { errorMessage, isError } from '../../base/errors.js';
 import { isSystemError } from '../../base/platform/errno.js';
 import { boundsOf, isOneKey, overlap, type RangeBounds } from '../../base/range-bounds.js';
 import type { TimeEvidence } from '../../base/time-span.js';
@@ -115,7 +115,9 @@ export class LogSource implements LoggedSource, UnsortedSource {
       await this.extend();
       if (this.#logRange !== undefined) await this.#openRebuilt();
     } catch (error) {
-      if (!isMemberFileError(error) && !(error instanceof ToolError)) throw error;
+      // The temporary database reports a full disk as the cause of a failed commit.
+      const isOfFiles = isMemberFileError(error) || (isError(error) && isSystemError(error.cause));
+      if (!isOfFiles && !(error instanceof ToolError)) throw error;
       this.#logRange = undefined;
       this.#missing.add(
         `the WAL may have compacted changes, but is not read: ${errorMessage(error)}`,

@@ -288,6 +288,21 @@ describe('grep --history of a data directory', () => {
     expect((await etcdkit(`wal grep --value=leaked --from=${path}`)).stdout).toContain('/key');
   });
 
+  it('searches the database and says so, if the disk has no room for the versions of the WAL', async () => {
+    const large = Array.from({ length: 300 }, () => `put /large ${'x'.repeat(50_000)}`);
+    const { path } = await writeMember([...LEAK, ...large, 'compact 306']);
+    // Only the reserve is free, of which the index of the database may take a little.
+    const space = { freeBytes: 100_000_000, totalBytes: 1e12 };
+    vi.spyOn(nodeFs, 'diskSpace').mockResolvedValue(space);
+    vi.spyOn(nodeFs, 'diskSpaceSync').mockReturnValue(space);
+    onTestFinished(() => void vi.restoreAllMocks());
+    expect(await etcdkit(`grep --history other --from=${path}`)).toEqual({
+      stdout: '/key@5: other\n',
+      stderr: expect.stringContaining('the WAL may have compacted changes, but is not read'),
+      exitCode: 0,
+    });
+  });
+
   it('searches the database and says so, if the WAL is damaged or gone', async () => {
     const { path, log } = await writeMember(LEAK);
     await flip(log, 'leaked');

@@ -14,7 +14,7 @@ export interface Outcome {
   readonly reason?: string | undefined;
   /** For a transaction: whether its comparisons held, if that is known. */
   readonly succeeded?: boolean | undefined;
-  /** The same for the transactions in the branch that it took, if it has any. */
+  /** Whether the comparisons of its nested transactions held. Set only if it changed keys. */
   readonly nested?: NestedResults | undefined;
 }
 
