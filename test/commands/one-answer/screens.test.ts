@@ -41,6 +41,12 @@ describe.each([80, 120])('a long value that changes at its end, in %i columns', 
     expect(stdout).toMatch(/:v1\.41\.0 -> .*:v1\.42\.0/);
     expect(stdout.split('\n').filter((line) => line.length > columns)).toEqual([]);
   });
+
+  it('shows its first value in wal grep, behind a long key', async () => {
+    const { path } = await writeMember([`put ${URL_KEY} http://127.0.0.1:9001`]);
+    const { stdout } = await show(WalGrep, `--rev=2 --from=${path}`, columns);
+    expect(stdout).toMatch(columns === 80 ? /url\n +=.*:9001\n/ : /url +=.*:9001\n/);
+  });
 });
 
 describe('data du of a data directory', () => {
@@ -130,3 +136,11 @@ it.each(['check', 'pages', 'surgery meta validate'])(
     }
   },
 );
+
+it.each(['check', 'surgery meta validate'])('bbolt %s refuses a directory', async (words) => {
+  const { path } = await writeMember(['put /a b']);
+  const { stderr, exitCode } = await etcdkit(`bbolt ${words}`, path);
+  expect([stderr, exitCode]).toEqual([expect.stringContaining(`${path}: is a directory`), 1]);
+  const file = join(path, /member\S+/.exec(stderr.replace(path, ''))?.[0] ?? '');
+  expect((await etcdkit(`bbolt ${words}`, file)).exitCode).toBe(0);
+});

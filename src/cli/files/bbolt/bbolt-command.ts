@@ -54,7 +54,7 @@ export abstract class BboltCommand<
     return readBboltFile(nodeFs, path, work);
   }
 
-  /** @throws CommandFailure if the file does not exist, or is a database of etcdkit */
+  /** @throws CommandFailure if there is no such file, or it is a database of etcdkit */
   protected async requireFile(path: string): Promise<void> {
     const name = quoteGo(argumentBytes(path));
     const own = await ownDatabaseAt(path);
@@ -65,8 +65,14 @@ export abstract class BboltCommand<
         hint: `"etcdkit db verify ${shellWord(own)}" checks it, and "etcdkit dump-db" reads it`,
       });
     }
-    if ((await nodeFs.stat(path)) === undefined)
+    const stat = await nodeFs.stat(path);
+    if (stat === undefined)
       throw new CommandFailure(ExitCode.Error, `source database file ${name} doesn't exist`);
+    if (stat.isDirectory) {
+      throw new CommandFailure(ExitCode.Error, `open ${path}: is a directory`, {
+        hint: 'the database of a member is member/snap/db in its data directory',
+      });
+    }
   }
 
   /**

@@ -98,7 +98,7 @@ export class EntryTable {
     return [...date, line, ...below, ...details].join('\n');
   }
 
-  /** The keys of a lease and changed fields get a second line, if the first has no room for them. */
+  /** The keys of a lease, a value and its changes get a second line, if the first has no room for them. */
   #wordsOf(described: DescribedEntry, room: number): string[] {
     const { logged, writes, moreWrites } = described;
     const user = 'caller' in logged ? logged.caller.username : '';
@@ -115,7 +115,10 @@ export class EntryTable {
     const [start, end] = only?.object ? [request, sender] : [joined(request, sender), undefined];
     const rest = joined(end, only && leaseWords(only));
     const fitsAsItIs = textWidth(joined(start, value)) <= room;
-    if (fitsAsItIs || !only?.change?.fields.length) return [joined(start, value, rest)];
+    if (fitsAsItIs || only === undefined) return [joined(start, value, rest)];
+    // Of a new Kubernetes object only the size is shown, which is not worth a line.
+    if (!only.change?.fields.length)
+      return value && !only.object ? [joined(start, rest), value] : [joined(start, value, rest)];
     const change = briefFields(only.change, only.object);
     const beside = fittedFields(change, room - textWidth(start + GAP));
     if (beside !== undefined) return [joined(start, beside, rest)];
