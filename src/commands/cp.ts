@@ -1,15 +1,13 @@
-import { isLatest } from '../base/recovery-target.js';
 import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { stateAt } from '../cli/sources/chosen-time.js';
-import { chosenState, FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { COPY_FLAGS, copyNames, runCopy } from '../cli/write/copy-command.js';
 import { writeTarget } from '../cli/write/write-target.js';
-import { requireLastChanges } from '../tools/sources/completeness.js';
 import { requireKnownKey } from '../tools/sources/gaps.js';
 
 const FLAGS = {
@@ -52,7 +50,6 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
       !names.place && !['from', 'rev', 'time', 'timeline'].some((name) => given.has(name));
     const scope = keyRange(input.positionals[0] ?? '', undefined, { ...flags, 'from-key': false });
     await this.withKeys(isLocal ? [] : [request], scope, async ([source], session) => {
-      if (source && isLatest(chosenState(flags))) await requireLastChanges(source);
       const named = { given, flags: { ...flags, to: names.place } };
       const target = await writeTarget(await session.at(names.place), named, terminal);
       const state = source && (await stateAt(source, wanted, { ...target, writes: true }));

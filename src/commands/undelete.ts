@@ -21,7 +21,6 @@ import {
 import { writeTarget } from '../cli/write/write-target.js';
 import { withOtherBackupHint } from '../tools/backup/backup-error.js';
 import { isJoined } from '../tools/sources/abilities.js';
-import { requireLastChanges } from '../tools/sources/completeness.js';
 import { NoChangeError } from '../tools/sources/gaps.js';
 import { abandonedTimelines } from '../tools/sources/open/stored-history.js';
 import type { KeySource } from '../tools/sources/source.js';
@@ -84,7 +83,6 @@ export default class Undelete extends SourceCommand<typeof UNDELETE_FLAGS> {
 
     const undeleteFrom = async (source: KeySource, session: Session): Promise<void> => {
       if (location !== undefined && period.since === undefined) requireLatestState(source);
-      if (isLatest(chosenState(flags))) await requireLastChanges(source);
       const opened = await writeTarget(await session.at(flags.to), input, terminal, scope);
       // Without `--from` and `--to`, the source is the cluster itself.
       const target = request || flags.to ? opened : { ...opened, cluster: source };

@@ -1,8 +1,9 @@
 /**
  * The flag `--wal-dir` for the commands that take the data directories of several members:
- * `doctor`, `salvage` and `pick-survivor`.
+ * `diff`, `doctor`, `salvage` and `pick-survivor`.
  */
 
+import { resolve } from 'node:path';
 import { valueFlag } from '../../base/flags/declaration.js';
 import { realPathOf } from '../../base/platform/files/ownership.js';
 import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
@@ -29,9 +30,7 @@ export async function memberPlaces(
   const real = await Promise.all(paths.map(realPathOf));
   const twice = paths.find((_, at) => real.indexOf(real[at] ?? '') < at);
   if (twice !== undefined) throw badArguments(`the directory ${twice} is given twice`);
-  const named = paths.map((path) =>
-    logs.find((log) => log.startsWith(`${path}=`))?.slice(path.length + 1),
-  );
+  const named = paths.map((path) => logs.flatMap((log) => walNamedFor(path, log) ?? [])[0]);
   const namedCount = named.filter(Boolean).length;
   const areAllNamed = namedCount >= logs.length;
   const areAllInOrder = namedCount === 0 && logs.length === paths.length;
@@ -45,4 +44,12 @@ export async function memberPlaces(
     dataDirectory,
     walDirectory: (namedCount > 0 ? named : logs)[at],
   }));
+}
+
+/** Returns the `WAL_DIR` of `DATA_DIR=WAL_DIR`, however that spells the data directory's path. */
+function walNamedFor(dataDirectory: string, value: string): string | undefined {
+  const separator = [...value.matchAll(/=/g)].find(
+    ({ index }) => index > 0 && resolve(value.slice(0, index)) === resolve(dataDirectory),
+  );
+  return separator && value.slice(separator.index + 1);
 }

@@ -115,17 +115,21 @@ export function mayLackKeys(source: CheckedSource): boolean {
 }
 
 /**
- * Keeps outdated values from being written. Call it before the latest state of a source is copied
- * into a cluster.
+ * Keeps outdated values from being written. Call it before keys of a source are copied into a
+ * cluster, unless the user has named their revision.
+ * @param reached the revision that a time stands for. It is right if the source has a later one.
  * @throws ToolError if the source is a data directory whose database may lack the last changes
  */
 export async function requireLastChanges(
   source: CheckedSource & { revisions(): Promise<{ readonly current: number }> },
+  reached = Number.POSITIVE_INFINITY,
 ): Promise<void> {
   const [text] = Completeness.soFar(source).texts('stale-database');
   if (text === undefined) return;
   const { current } = await source.revisions();
+  if (reached < current) return;
+  const how = Number.isFinite(reached) ? ', without a time,' : '';
   throw new ToolError('failed', `nothing was written: ${text}`, {
-    hint: `--rev ${current} takes the keys as the database has them`,
+    hint: `--rev ${current}${how} takes the keys as the database has them`,
   });
 }

@@ -3,6 +3,7 @@ import { ToolError } from '../../base/tool-error.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { lastUninstall } from '../kubernetes/objects/last-uninstall.js';
+import { requireLastChanges } from '../sources/completeness.js';
 import { gapAround, requireKnownKey } from '../sources/gaps.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
@@ -63,9 +64,13 @@ export type Undeletion =
 export async function chooseUndeletion(request: UndeleteRequest): Promise<Undeletion> {
   const { source, range, selection, wanted, period, decoding, onNotice } = request;
   const times = { decoding, registryPrefix: selection?.registryPrefix, onNotice, writes: true };
-  if (period.since)
-    return { kind: 'deletions', range, runs: await runsBetween(source, period, times) };
+  if (period.since) {
+    const runs = await runsBetween(source, period, times);
+    await requireLastChanges(source, runs.at(-1)?.last ?? (await source.revisions()).current);
+    return { kind: 'deletions', range, runs };
+  }
   const isStateChosen = !isLatest(wanted.state) || wanted.moment !== undefined;
+  if (!isStateChosen) await requireLastChanges(source);
   const last = selection || isStateChosen ? undefined : await lastDeletion(request);
   if (last) return last;
   const state = await chosenStateOf(source, wanted, times);

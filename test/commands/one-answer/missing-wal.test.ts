@@ -1,9 +1,10 @@
 import { cp, rename, rm, truncate, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { create } from 'tar';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { errnoError } from '../../../src/base/platform/errno.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { openSource, planRestore } from '../../../src/tools.js';
 import { PATIENT_FLAGS } from '../../support/patience.js';
 import { tempDir } from '../../support/temp-dir.js';
@@ -15,6 +16,7 @@ import {
 } from '../../tools/replay/written-member.js';
 import { startMember } from '../past/support.js';
 import { etcdkit } from '../stored-state/support.js';
+import { movableClock } from '../time/support.js';
 
 const NO_WAL = 'has no WAL that can be read';
 const WRITES = ['put /mode first', 'put /other x', 'put /mode second'];
@@ -130,6 +132,62 @@ describe.each([
   });
 });
 
+describe('a time in a database that may be out of date', () => {
+  /** Like {@link splitMember}, with times. The database lacks the last two of the changes. */
+  async function timedMember() {
+    const pass = movableClock();
+    const home = await tempDir();
+    const [path, wal] = [join(home, 'm'), join(home, 'wal')];
+    const database = join(path, 'member', 'snap', 'db.lmdb');
+    const times: string[] = [];
+    const run = async (...lines: string[]) => {
+      const { endpoints, stop } = await startMember(path, [`--wal-dir=${wal}`]);
+      for (const line of lines) {
+        await etcdkit(line, endpoints, ...PATIENT_FLAGS);
+        await pass(60_000);
+        times.push(new Date(nodeClock.wallMillis()).toISOString());
+        await pass(60_000);
+      }
+      await stop();
+    };
+    await run('put /mode first', 'del /mode', 'put /mode second');
+    await cp(database, join(home, 'earlier'));
+    await run('put /mode third', 'del /mode');
+    await cp(join(home, 'earlier'), database);
+    // `@3` stands for a time between the revisions 3 and 4.
+    const lineOf = (words: string) =>
+      `${words.replace(/@(\d)/g, (_, revision) => `${times[revision - 2]}`)} --from=${path}`;
+    return { lineOf, wal };
+  }
+
+  it.each([
+    ['undelete /mode --time=@5', '/mode'],
+    ['undelete /mode --since=@2', '/mode'],
+    ['undelete /mode --since=@2 --until=@6', '/mode'],
+    ['cp /mode /copy --time=@5', '/copy'],
+  ])('writes nothing if it reaches past the last change: %s', async (words, key) => {
+    const { lineOf, wal } = await timedMember();
+    const line = lineOf(words);
+    const { run, value } = await target();
+    const refused = await run(line);
+    expect([refused.exitCode, await value(key)], refused.stderr).toEqual([1, undefined]);
+    expect(refused.stderr).toContain('--rev 4, without a time');
+    await run(`${line} --wal-dir=${wal}`);
+    expect(await value(key)).toBe('third');
+  });
+
+  it.each([
+    ['undelete /mode --time=@2', '/mode'],
+    ['undelete /mode --since=@2 --until=@3', '/mode'],
+    ['cp /mode /copy --time=@2', '/copy'],
+  ])('is taken if the database has a later change: %s', async (words, key) => {
+    const { lineOf } = await timedMember();
+    const { run, value } = await target();
+    const { exitCode, stderr } = await run(lineOf(words));
+    expect([exitCode, await value(key)], stderr).toEqual([0, 'first']);
+  });
+});
+
 it('the exported restore refuses a directory without its WAL, unless it is given a revision', async () => {
   const { path } = await splitMember();
   const cluster = await openSource((await target()).endpoint);
@@ -239,6 +297,13 @@ describe('diff --wal-dir', () => {
       const { stdout, stderr, exitCode } = await etcdkit(`diff ${sides} --wal-dir=${wal}`);
       expect([stdout, stderr, exitCode]).toEqual([expect.stringContaining('second'), '', 1]);
     }
+  });
+
+  it('finds its directory under another spelling of the path', async () => {
+    const [one, other] = [await splitMember(), await writeMember(WRITES)];
+    const sides = `diff --from=${one.path}/ --to=${other.path}`;
+    const found = await etcdkit(`${sides} --wal-dir=${relative('.', one.path)}=${one.wal}`);
+    expect(found).toEqual({ stdout: '', stderr: '', exitCode: 0 });
   });
 
   it('is never applied to another member', async () => {

@@ -1,5 +1,6 @@
 import type { RecoveryTarget } from '../../../base/recovery-target.js';
 import { isJoined } from '../abilities.js';
+import { requireLastChanges } from '../completeness.js';
 import type { KeySource, TimesRequest } from '../source.js';
 import { type SourceState, stateOf } from '../source-diff.js';
 import { type RevisionChoice, RevisionChooser } from './choose-revision.js';
@@ -28,7 +29,10 @@ export interface WantedState {
 export interface TimeOptions extends TimesRequest {
   /** Receives lines for the user: which times are estimates, and what is wrong with the clocks. */
   readonly onNotice?: ((line: string) => void) | undefined;
-  /** Whether the caller changes keys. The user is then told the revision even if it is exact. */
+  /**
+   * Whether the caller changes keys. The user is then told the revision even if it is exact, and a
+   * state that may be out of date is refused.
+   */
   readonly writes?: boolean | undefined;
 }
 
@@ -41,9 +45,13 @@ export async function chosenStateOf(
   { state, moment }: WantedState,
   options: TimeOptions,
 ): Promise<SourceState> {
-  if (moment === undefined) return stateOf(source, state.revision);
-  const times = await TimeReport.of(source, options, moment);
-  return stateOf(source, await times.actualState(source, moment));
+  let { revision } = state;
+  if (moment !== undefined) {
+    const times = await TimeReport.of(source, options, moment);
+    revision = await times.actualState(source, moment);
+  }
+  if (options.writes && state.revision === undefined) await requireLastChanges(source, revision);
+  return stateOf(source, revision);
 }
 
 /**
