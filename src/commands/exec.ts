@@ -10,6 +10,7 @@ import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { ignoringSignals } from '../cli/frame/terminal/interruption.js';
 import { type ProgramFailure, runProgram } from '../cli/frame/terminal/run-program.js';
+import { databaseOnlyPath } from '../cli/sources/database-only.js';
 import { namedSource } from '../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { Cluster, type ClusterRequest } from '../testing/cluster.js';
@@ -169,7 +170,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     if (kind === 'snapshot') {
       const source = namedSource(seed, { terminal: this.terminal, flags, format: 'simple', state });
       return withSource(source, async (snapshot) =>
-        this.#restoreCluster(await snapshot.path(), request),
+        this.#restoreCluster(await databaseOnlyPath(snapshot, this.terminal), request),
       );
     }
     requireNoBackups('--seed', state);

@@ -65,6 +65,14 @@ describe('a data directory without its WAL', () => {
     expect(stderr).not.toContain('--wal-dir');
   });
 
+  it('is named by "exec --seed", which says nothing of a whole directory', async () => {
+    const seeded = async ({ path }: { path: string }) =>
+      etcdkit(`exec --seed=${path} --`, process.execPath, '--eval=0');
+    const stderr = expect.stringContaining(NO_WAL);
+    expect(await seeded(await splitMember())).toMatchObject({ stderr, exitCode: 0 });
+    expect(await seeded(await writeMember(WRITES))).toMatchObject({ stderr: '', exitCode: 0 });
+  });
+
   it('is no doubt for a revision that the database has, and explains a later one', async () => {
     const { path } = await splitMember();
     expect(await etcdkit(`get /mode --rev=3 --from=${path}`)).toMatchObject({ stderr: '' });
