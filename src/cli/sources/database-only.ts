@@ -12,12 +12,20 @@ export async function databaseOnlyPath(
   terminal: Pick<Terminal, 'error'>,
 ): Promise<string> {
   const path = await source.path();
-  if (!(await isDirectory(path))) return path;
+  if (await isDirectory(path)) await warnOfLag(source, path, terminal);
+  return path;
+}
+
+/** Warns if a path is the directory or the database of a member whose WAL may have later changes. */
+export async function warnOfLag(
+  source: Source,
+  path: string,
+  terminal: Pick<Terminal, 'error'>,
+): Promise<void> {
   const { lagOfStopped, lagText } = await import('../../tools/replay/examination/database-lag.js');
   const lag = await lagOfStopped(nodeFs, path);
   const words = { path, name: source.name, readsWal: false };
   if (lag !== undefined) terminal.error(`Warning: ${source.withName(lagText(lag, words))}\n`);
-  return path;
 }
 
 async function isDirectory(path: string): Promise<boolean> {

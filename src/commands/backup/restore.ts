@@ -24,6 +24,7 @@ import type { Context } from '../../cli/frame/connection/contexts-file.js';
 import { harmlessVariables } from '../../cli/frame/connection/environment.js';
 import { callFailure, Session } from '../../cli/frame/connection/session.js';
 import { isJson } from '../../cli/reading.js';
+import { warnOfLag } from '../../cli/sources/database-only.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState } from '../../cli/sources/source-flags.js';
 import { RpcError } from '../../protocol/proto/errors.js';
@@ -82,6 +83,8 @@ export default class BackupRestore extends RestoreCommand {
       const request = { ...options, location, isBackup: true, keptPrefix, restoreWords: words };
       return withSource(request, async (source) => {
         if (source.backup === undefined) throw new Error('the backup was not unpacked');
+        // The restore reads a copy, and cannot see that the file lies in a data directory.
+        if (!source.backup.isChosen) await warnOfLag(source, location, terminal);
         return work(source.backup, source).catch((error: unknown) => {
           throw backupFailure(error);
         });

@@ -196,6 +196,19 @@ describe('a time in a database that may be out of date', () => {
   });
 });
 
+it("backup restore warns of a member's database, and not of a copy", async () => {
+  const { database } = await splitMember();
+  const copy = join(await tempDir(), 'copy.db');
+  await cp(database, copy);
+  const { run, endpoint } = await target();
+  const toFiles = async () => `--skip-hash-check --data-dir=${join(await tempDir(), 'new')}`;
+  for (const flags of [toFiles, async () => `--to=${endpoint} --prefix=/ --dry-run`]) {
+    const restored = await run(`backup restore ${database} ${await flags()}`);
+    expect([restored.stderr.split(NO_WAL).length - 1, restored.exitCode]).toEqual([1, 0]);
+    expect((await run(`backup restore ${copy} ${await flags()}`)).stderr).not.toContain('WAL');
+  }
+});
+
 it('the exported restore refuses a directory without its WAL, unless it is given a revision', async () => {
   const { path } = await splitMember();
   const cluster = await openSource((await target()).endpoint);
