@@ -42,3 +42,11 @@ export function clipped(text: string, columns: number): string {
   if (textWidth(text) <= columns) return text;
   return columns < 1 ? '' : `${beginning(text, columns - 1)}${ELLIPSIS}`;
 }
+
+/** Shortens a text to `columns` in its middle. Long keys mostly differ at their ends. */
+export function clippedInMiddle(text: string, columns: number): string {
+  if (textWidth(text) <= columns) return text;
+  const reversed = (part: string): string => [...part].reverse().join('');
+  const end = reversed(beginning(reversed(text), Math.floor(columns / 2)));
+  return clipped(text, columns - textWidth(end)) + end;
+}

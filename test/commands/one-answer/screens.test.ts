@@ -49,6 +49,14 @@ describe.each([80, 120])('a long value that changes at its end, in %i columns', 
   });
 });
 
+it('wal grep keeps the end of a key that is too long for its line', async () => {
+  const key = (at: number) => `/services${'/production'.repeat(8)}/instance-${at}/config`;
+  const { path } = await writeMember([`put ${key(1)} x`, `put ${key(2)} x`]);
+  const { stdout } = await show(WalGrep, `--rev=2..3 --from=${path}`);
+  expect(stdout).toMatch(/put \/services.*….*-1\/config\n.*\n.*….*-2\/config\n/);
+  expect(stdout.split('\n').filter((line) => line.length > 80)).toEqual([]);
+});
+
 describe('data du of a data directory', () => {
   const MEGABYTE = 1_000_000;
   const UNITS: Record<string, number> = { B: 1, kB: 1000, MB: MEGABYTE };

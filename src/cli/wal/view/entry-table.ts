@@ -7,7 +7,7 @@ import { isExact, type TimeBounds } from '../../../tools/sources/time/chronology
 import { timeText } from '../../../tools/sources/time/moment.js';
 import { fillLines } from '../../frame/catalog/wrap.js';
 import type { Terminal } from '../../frame/terminal/terminal.js';
-import { clipped, textWidth } from '../../output/text-width.js';
+import { clipped, clippedInMiddle, textWidth } from '../../output/text-width.js';
 import { briefFields } from '../../read/action-lines.js';
 import { fieldsText, fittedFields } from '../../read/fields-text.js';
 import {
@@ -106,7 +106,8 @@ export class EntryTable {
     const isNamed = user !== '' && !(logged.kind === 'leaseRevoke' && user === 'root');
     const [only] = writes.length + moreWrites === 1 && !this.#listsFields ? writes : [];
     const [value, sender] = [only && valueWords(only), isNamed && `by ${shownText(user)}`];
-    const [request, deleted] = [requestWords(described, this.#members), leaseEndWords(described)];
+    const [words, deleted] = [requestWords(described, this.#members), leaseEndWords(described)];
+    const request = only === undefined ? words : clippedInMiddle(words, room);
     if (deleted !== '') {
       const lines = [joined(request, sender), joined(deleted, value)];
       return textWidth(lines.join(': ')) > room ? lines : [lines.join(': ')];
