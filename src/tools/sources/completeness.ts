@@ -117,7 +117,8 @@ export function mayLackKeys(source: CheckedSource): boolean {
 /**
  * Keeps outdated values from being written. Call it before keys of a source are copied into a
  * cluster, unless the user has named their revision.
- * @param reached the revision that a time stands for. It is right if the source has a later one.
+ * @param reached the last revision that a time may stand for. All is known of that time if the
+ *   source has a later one.
  * @throws ToolError if the source is a data directory whose database may lack the last changes
  */
 export async function requireLastChanges(
@@ -130,6 +131,6 @@ export async function requireLastChanges(
   if (reached < current) return;
   const how = Number.isFinite(reached) ? ', without a time,' : '';
   throw new ToolError('failed', `nothing was written: ${text}`, {
-    hint: `--rev ${current}${how} takes the keys as the database has them`,
+    hint: `to use the database as it is, name its file in member/snap; --rev ${current}${how} takes its last state`,
   });
 }

@@ -7,7 +7,7 @@ import {
   databasePath,
   UndecidedDatabaseError,
 } from '../files/database/database.js';
-import { type Lag, lagOfStopped, lagText } from '../replay/examination/database-lag.js';
+import { type Lag, lagOfHung, lagOfStopped, lagText } from '../replay/examination/database-lag.js';
 import { writeCaughtUp } from '../replay/examination/later-changes.js';
 import type { Shortfall } from './completeness.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
@@ -27,7 +27,7 @@ export interface FileSourceOptions extends DatabaseSourceOptions {
   readonly revision?: number | undefined;
   /** The last revision that the caller will read. Default: `revision`, or else the latest one. */
   readonly lastRevision?: number | undefined;
-  /** Gets a warning about the changes that were taken from a stopped member's WAL. */
+  /** Gets a warning about the changes that were taken from a member's WAL. */
   readonly onLag?: ((warning: string) => void) | undefined;
 }
 
@@ -53,7 +53,11 @@ export async function openFiles(options: FileSourceOptions): Promise<KeySource> 
   const dataDirectory = file === undefined ? undefined : directory;
   // Only the WAL decides between two databases, and the directory may not have it.
   const own = walDirectory === undefined ? dataDirectory : file;
-  const lag = own === undefined ? undefined : await lagOfStopped(fs, own, files.directory);
+  const lag =
+    own === undefined
+      ? undefined
+      : ((await lagOfStopped(fs, own, files.directory)) ??
+        (await lagOfHung(fs, own, files.directory)));
   if (own !== undefined && lag?.fault?.kind === 'foreign') return openAsStored(options, own, lag);
   const stored =
     own === undefined ? undefined : await openCaughtUp(options, { own, lag, files }, isLogNamed);
@@ -82,6 +86,8 @@ async function openCaughtUp(
   const copy = join(temporary, 'caught-up');
   const canApply = lag !== undefined && lag.fault === undefined && files.isWhole;
   const caughtUp = canApply && (await writeCaughtUp(fs, lag, files.directory, copy, isLogNamed));
+  // The member's own database is then the newer one, and the copy may mix two states.
+  if (await lag?.hasGoneOn?.()) return openAsStored(options, own, undefined);
   if (!caughtUp) return openAsStored(options, own, lag);
   if (caughtUp.warning !== undefined) onLag?.(caughtUp.warning);
   return DatabaseSource.open({ ...options, path: caughtUp.path ?? own });

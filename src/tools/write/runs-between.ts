@@ -1,3 +1,4 @@
+import { requireLastChanges } from '../sources/completeness.js';
 import type { KeySource } from '../sources/source.js';
 import type { Moment } from '../sources/time/moment.js';
 import { type TimeOptions, TimeReport } from '../sources/time/time-report.js';
@@ -33,5 +34,6 @@ export async function runsBetween(
   const first = times && since ? times.state(since) + 1 : (ends.first ?? 0);
   const { current } = await source.revisions();
   const last = times && until ? times.state(until) : (ends.last ?? current);
+  await requireLastChanges(source, times && until ? times.chooser.around(until).high : last);
   return first <= last ? [{ first, last }] : [];
 }

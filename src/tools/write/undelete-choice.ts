@@ -64,11 +64,8 @@ export type Undeletion =
 export async function chooseUndeletion(request: UndeleteRequest): Promise<Undeletion> {
   const { source, range, selection, wanted, period, decoding, onNotice } = request;
   const times = { decoding, registryPrefix: selection?.registryPrefix, onNotice, writes: true };
-  if (period.since) {
-    const runs = await runsBetween(source, period, times);
-    await requireLastChanges(source, runs.at(-1)?.last ?? (await source.revisions()).current);
-    return { kind: 'deletions', range, runs };
-  }
+  if (period.since)
+    return { kind: 'deletions', range, runs: await runsBetween(source, period, times) };
   const isStateChosen = !isLatest(wanted.state) || wanted.moment !== undefined;
   if (!isStateChosen) await requireLastChanges(source);
   const last = selection || isStateChosen ? undefined : await lastDeletion(request);

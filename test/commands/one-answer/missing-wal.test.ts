@@ -1,4 +1,4 @@
-import { cp, rename, rm, truncate, writeFile } from 'node:fs/promises';
+import { cp, rename, rm, truncate, utimes, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { create } from 'tar';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -6,6 +6,7 @@ import { errnoError } from '../../../src/base/platform/errno.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { openSource, planRestore } from '../../../src/tools.js';
+import { jsonObject } from '../../support/kubernetes-objects.js';
 import { PATIENT_FLAGS } from '../../support/patience.js';
 import { tempDir } from '../../support/temp-dir.js';
 import {
@@ -22,8 +23,8 @@ const NO_WAL = 'has no WAL that can be read';
 const WRITES = ['put /mode first', 'put /other x', 'put /mode second'];
 
 /** A crashed member whose database has the revisions 2 and 3. Its WAL, elsewhere, has 4. */
-async function splitMember(writes = WRITES) {
-  const { path, log, database } = await writeMember(writes, { applied: 12 });
+async function splitMember(writes = WRITES, applied = 12) {
+  const { path, log, database } = await writeMember(writes, { applied });
   const wal = `${path}-wal`;
   await rename(dirname(log), wal);
   return { path, wal, database };
@@ -89,6 +90,13 @@ describe('a data directory without its WAL', () => {
     expect((await beside(earlier.path)).stderr).toContain(NO_WAL);
   });
 
+  it('is named beside a later source, if revisions between the two are missing', async () => {
+    const { path } = await splitMember();
+    const later = await writeMember([...WRITES, 'put /mode third', 'compact 5'], { logFrom: 15 });
+    const { stderr } = await etcdkit(`history /mode --from=${path} --from=${later.path}`);
+    expect(stderr).toContain(NO_WAL);
+  });
+
   it('is no doubt while its member runs, or for a copy of the database', async () => {
     const home = await tempDir();
     const member = await startMember(join(home, 'm'), [`--wal-dir=${join(home, 'wal')}`]);
@@ -132,8 +140,9 @@ describe.each([
   });
 
   it('only warns if the user has named the file itself', async () => {
-    const { database } = await splitMember();
+    const { path, database } = await splitMember();
     const { run, value } = await target();
+    expect((await run(`${line} --from=${path}`)).stderr).toContain('its file in member/snap');
     const { stderr, exitCode } = await run(`${line} --from=${database}`);
     expect([exitCode, await value(key)]).toEqual([0, 'first']);
     expect(stderr).toContain(NO_WAL);
@@ -193,6 +202,84 @@ describe('a time in a database that may be out of date', () => {
     const { run, value } = await target();
     const { exitCode, stderr } = await run(lineOf(words));
     expect([exitCode, await value(key)], stderr).toEqual([0, 'first']);
+  });
+});
+
+it('an estimated time is refused if it may lie past the last change, and taken otherwise', async () => {
+  const at = (second: number) => `2026-01-15T12:00:${second}Z`;
+  const renew = (second: number) => {
+    const spec = { holderIdentity: 'cp1', renewTime: at(second).replace('Z', '.000000Z') };
+    const lease = jsonObject('coordination.k8s.io/v1', 'Lease', { spec });
+    return `put /registry/leases/kube-system/kube-scheduler ${lease}`;
+  };
+  const stored = ['put /mode first', ...[10, 15, 20, 25].map(renew), 'put /other x'];
+  const { path } = await splitMember([...stored, 'put /mode second', renew(30)], 16);
+  const { run, value } = await target();
+  for (const flags of [`--time=${at(35)}`, `--since=${at(17)} --until=${at(35)}`]) {
+    const { stderr, exitCode } = await run(`undelete /mode ${flags} --from=${path}`);
+    expect([stderr, exitCode]).toEqual([expect.stringContaining('nothing was written'), 1]);
+  }
+  await run(`undelete /mode --time=${at(17)} --from=${path}`);
+  expect(await value('/mode')).toBe('first');
+});
+
+describe('a running member whose database is no longer written', () => {
+  /** The member acknowledges `second`, and keeps it from its database as a hung one does. */
+  async function hungMember(idleSeconds: number) {
+    const path = await tempDir();
+    const earlier = await startMember(path);
+    await earlier.put('/mode', 'first');
+    await earlier.stop();
+    const member = await startMember(path, ['--backend-batch-interval=1h']);
+    await member.put('/mode', 'second');
+    const database = join(path, 'member', 'snap', 'db.lmdb');
+    const now = Date.now();
+    await utimes(database, now / 1000, now / 1000 - idleSeconds);
+    const clock = vi.spyOn(nodeClock, 'wallMillis').mockReturnValue(now);
+    onTestFinished(() => clock.mockRestore());
+    return { path, member };
+  }
+
+  it('is read with the changes in its WAL', async () => {
+    const { path } = await hungMember(5);
+    const { run, value } = await target();
+    expect(await run(`cp /mode /copy --from=${path}`)).toMatchObject({ exitCode: 0 });
+    expect(await value('/copy')).toBe('second');
+  });
+
+  it('is read as it is, if that began within the last second', async () => {
+    const { path } = await hungMember(0.5);
+    const answer = { stdout: '/mode\nfirst\n', stderr: '' };
+    expect(await etcdkit(`get /mode --from=${path}`)).toMatchObject(answer);
+  });
+
+  function beforeCopy(action: (path: string) => Promise<unknown>): void {
+    const { open } = nodeFs;
+    const spy = vi.spyOn(nodeFs, 'open').mockImplementation(async (path, options) => {
+      if (path.includes('caught-up')) {
+        spy.mockRestore();
+        await action(path);
+      }
+      return open.call(nodeFs, path, options);
+    });
+    onTestFinished(() => spy.mockRestore());
+  }
+
+  it('gets a warning instead, if there is no room for a copy', async () => {
+    const { path } = await hungMember(5);
+    beforeCopy((copy) => Promise.reject(errnoError('ENOSPC', 'open', copy)));
+    expect(await etcdkit(`get /mode --from=${path}`)).toMatchObject({
+      stdout: '/mode\nfirst\n',
+      stderr: expect.stringContaining('lacks later changes'),
+    });
+  });
+
+  it('is read as it is, if it goes on meanwhile', async () => {
+    const { path, member } = await hungMember(5);
+    // A stop commits what the member holds back.
+    beforeCopy(() => member.put('/mode', 'third').then(() => member.stop()));
+    const answer = { stdout: '/mode\nthird\n', stderr: '' };
+    expect(await etcdkit(`get /mode --from=${path}`)).toMatchObject(answer);
   });
 });
 

@@ -4,13 +4,13 @@ import { ToolError } from '../../../base/tool-error.js';
 import { committedIndex } from '../../../member/replay/outcomes/log-outcomes.js';
 import { factsOf, type StoredFacts } from '../../../member/replay/outcomes/stored-facts.js';
 import { findLog, type LogFiles } from '../../../storage/offline/find-log.js';
+import { filesFrom } from '../../../storage/offline/wal-tail.js';
 import { lagOfStopped } from '../../replay/examination/database-lag.js';
 import { memberFiles } from '../../replay/examination/member-files.js';
 import { MemberLog } from '../../replay/outcomes/member-log.js';
 import type { Shortfall } from '../../sources/completeness.js';
 import { databaseIn, lagShortfall, logAt } from '../../sources/open-files.js';
 import { ReadableDatabase } from '../../sources/readable-database.js';
-import { filesFrom } from '../wal-view/wal-tail.js';
 
 export interface StateOptions {
   readonly fs: Fs;

@@ -11,7 +11,7 @@ import { findBucket } from '../../../storage/offline/database.js';
 import { lastSoundIndex } from '../../../storage/offline/log-coverage.js';
 import { newestSnapshot, snapDirectoryOf } from '../../../storage/offline/log-directory.js';
 import { type LogEntry, LogReader } from '../../../storage/offline/log-reader.js';
-import { filesFrom } from '../wal-view/wal-tail.js';
+import { filesFrom } from '../../../storage/offline/wal-tail.js';
 import type { StateFiles } from './state-files.js';
 
 /**

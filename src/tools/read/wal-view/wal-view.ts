@@ -10,6 +10,7 @@ import { type Outcome, UNKNOWN } from '../../../member/replay/outcomes/outcome.j
 import { findLog, type LogFiles } from '../../../storage/offline/find-log.js';
 import type { EntryRange, LogEntry } from '../../../storage/offline/log-reader.js';
 import type { EntryLog } from '../../../storage/offline/merged-log.js';
+import { filesFrom, tailOf } from '../../../storage/offline/wal-tail.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { type LeaseEnd, LeaseEnds } from '../../replay/outcomes/lease-ends.js';
 import { MemberLog, type MemberLogOptions } from '../../replay/outcomes/member-log.js';
@@ -21,7 +22,6 @@ import { type DescribedWrite, describeWrite } from './describe-write.js';
 import { EarlierValues } from './earlier-values.js';
 import { MemberSurvey } from './member-survey.js';
 import type { Election } from './terms.js';
-import { filesFrom, tailOf } from './wal-tail.js';
 
 /** Of a transaction, at most this many writes are described. It is etcd's default limit. */
 const MAX_WRITES = 128;

@@ -1,15 +1,18 @@
 import { dirname, join, resolve } from 'node:path';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { modifiedMillisOf } from '../../../base/platform/files/places.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { shellWord } from '../../../base/shell-word.js';
 import {
   type LoggedRequest,
   loggedRequestOf,
 } from '../../../member/replay/outcomes/logged-request.js';
-import { findBucket, rowsOf } from '../../../storage/offline/database.js';
-import { NoLogError } from '../../../storage/offline/find-log.js';
+import { DatabaseChangedError, findBucket, rowsOf } from '../../../storage/offline/database.js';
+import { findLog, NoLogError } from '../../../storage/offline/find-log.js';
 import { endOf, lastSoundIndex } from '../../../storage/offline/log-coverage.js';
 import { snapDirectoryOf } from '../../../storage/offline/log-directory.js';
 import { LogReader } from '../../../storage/offline/log-reader.js';
+import { filesFrom } from '../../../storage/offline/wal-tail.js';
 import { appliedIndexOf } from '../../files/database/applied-index.js';
 import { databasePath, withDatabase } from '../../files/database/database.js';
 import { isMemberFileError } from '../../files/members/member-file-error.js';
@@ -21,6 +24,9 @@ import { memberFiles } from './member-files.js';
  * of a member that has crashed lacks the last changes, and only a whole WAL can show that it does
  * not. This file finds that out, and says it. `later-changes.ts` applies the missing entries.
  */
+
+/** A member that works writes its changes to its database within this time. */
+const MAX_USUAL_LAG_MILLIS = 1000;
 
 /** Kinds of entries that change no key, lease or user, so that a database may lack them. */
 const PASSING: ReadonlySet<string> = new Set([
@@ -52,6 +58,8 @@ export interface Lag {
   /** The member's last entry, if the database is known to lack changes. */
   readonly lastIndex: number | undefined;
   readonly fault: WalFault | undefined;
+  /** Set if the member runs. Tells whether it has written to its database since it was examined. */
+  readonly hasGoneOn?: () => Promise<boolean>;
 }
 
 /**
@@ -65,7 +73,8 @@ export async function lagOf(fs: Fs, path: string, walDirectory?: string): Promis
   if (dataDirectory === undefined) return undefined;
   const appliedIndex = Number(await appliedIndexOf(fs, file));
   const examined = await orFault(async () => {
-    const log = await LogReader.open(fs, walDirectory || dataDirectory);
+    const files = await findLog(fs, walDirectory || dataDirectory);
+    const log = await LogReader.open(fs, await filesFrom(fs, files, appliedIndex));
     return examineLog(fs, log, file, appliedIndex).finally(() => log.close());
   });
   const { fault, end } =
@@ -91,6 +100,31 @@ export async function lagOfStopped(
   } catch (error) {
     // The caller opens the database too, and reports why it cannot be read.
     if (isMemberFileError(error)) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Like {@link lagOf}, for a member that runs and has not written to its database for a while. It is
+ * idle, or it hangs, and then its database lacks acknowledged changes for as long as that lasts.
+ */
+export async function lagOfHung(
+  fs: Fs,
+  path: string,
+  walDirectory: string,
+): Promise<Lag | undefined> {
+  try {
+    const file = await databasePath(fs, path, walDirectory);
+    const dataDirectory = dataDirectoryOf(file);
+    if (dataDirectory === undefined || !(await isRunning(fs, dataDirectory))) return undefined;
+    const written = await modifiedMillisOf(file);
+    if (Math.abs(nodeClock.wallMillis() - (written ?? 0)) < MAX_USUAL_LAG_MILLIS) return undefined;
+    const lag = await lagOf(fs, file, walDirectory);
+    // A WAL that is being written may look damaged.
+    if (lag === undefined || lag.fault !== undefined) return undefined;
+    return { ...lag, hasGoneOn: async () => (await modifiedMillisOf(file)) !== written };
+  } catch (error) {
+    if (isMemberFileError(error) || error instanceof DatabaseChangedError) return undefined;
     throw error;
   }
 }

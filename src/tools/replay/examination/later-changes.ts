@@ -10,6 +10,7 @@ import {
 } from '../../../member/replay/outcomes/logged-request.js';
 import { isUnusable } from '../../../member/replay/outcomes/stored-facts.js';
 import { forEachWrite, keysOf } from '../../../protocol/proto/requests/writes.js';
+import { DatabaseChangedError } from '../../../storage/offline/database.js';
 import { endOf, lastSoundIndex } from '../../../storage/offline/log-coverage.js';
 import { snapDirectoryOf } from '../../../storage/offline/log-directory.js';
 import type { LogReader } from '../../../storage/offline/log-reader.js';
@@ -20,7 +21,7 @@ import { MemberLog } from '../outcomes/member-log.js';
 import { changesState, type Lag } from './database-lag.js';
 
 /*
- * Applies the changes that a stopped member's database lacks (`database-lag.ts`) from its WAL to a
+ * Applies the changes that the database of a stopped or hung member lacks (`database-lag.ts`) from its WAL to a
  * temporary copy.
  */
 
@@ -32,7 +33,7 @@ interface CaughtUp {
 }
 
 /**
- * Writes the database of a stopped member to `path`, with the later committed changes.
+ * Writes the database of a member to `path`, with the later committed changes.
  * @param acceptsOutdated whether to go on from a database that is too old for a start, which is
  *   damage and no mere lag
  * @returns undefined if that fails
@@ -56,6 +57,7 @@ export async function writeCaughtUp(
     return { ...caughtUp, warning: [advice, caughtUp.warning].filter(Boolean).join('\n') };
   } catch (error) {
     if (isMemberFileError(error) || isUnusable(error)) return undefined;
+    if (error instanceof DatabaseChangedError) return undefined;
     throw error;
   }
 }

@@ -79,11 +79,16 @@ export class JoinedHistory implements JoinedSource {
     // state comes from the cluster, and the revisions of that backup show as a gap. The user has
     // been warned of the backup when the store was opened.
     const ofStores = this.#cluster ? [] : open.flatMap(({ group }) => group.shortfalls);
-    // Nor does it matter that a database may be out of date, if another source goes further.
-    const latest = all.filter(({ last }) => last === revisions.current).map(({ source }) => source);
+    // Nor does it matter that a database may be out of date, if another source goes on from its end.
     const ofSources = sources.flatMap((source) => {
-      const hasEnd = this.#cluster === undefined && latest.includes(source);
-      return source.shortfalls().filter(({ kind }) => hasEnd || kind !== 'stale-database');
+      const ends = all.filter((extent) => extent.source === source).map(({ last }) => last);
+      const end = Math.max(0, ...ends);
+      return source.shortfalls().flatMap((each): Shortfall[] => {
+        const hasEnd = this.#cluster === undefined && end === revisions.current;
+        if (each.kind !== 'stale-database' || hasEnd) return [each];
+        const isBeforeGap = revisions.gaps?.some(({ from }) => from === end + 1);
+        return isBeforeGap ? [{ ...each, kind: 'caveat' }] : [];
+      });
     });
     return [...ofSources, ...ofStores];
   }

@@ -88,7 +88,8 @@ export class Chronology {
     this.nowMillis = running?.nowMillis;
     this.clockOffsetMillis = running?.clockOffsetMillis ?? 0;
     const isUseful = ({ first, notBefore }: TimeSpan) => first <= current && notBefore > 0;
-    this.evidence = evidence.filter(({ spans }) => spans.some(isUseful)).map(({ name }) => name);
+    const useful = evidence.filter(({ spans }) => spans.some(isUseful));
+    this.evidence = [...new Set(useful.map(({ name }) => name))];
     const spans = evidence.flatMap((each) => each.spans).filter(({ first }) => first <= current);
     spans.sort((a, b) => a.first - b.first);
     const lowerOf = (span: TimeSpan): Bound => ({ revision: span.first, millis: span.notBefore });

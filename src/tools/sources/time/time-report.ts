@@ -45,13 +45,13 @@ export async function chosenStateOf(
   { state, moment }: WantedState,
   options: TimeOptions,
 ): Promise<SourceState> {
-  let { revision } = state;
-  if (moment !== undefined) {
-    const times = await TimeReport.of(source, options, moment);
-    revision = await times.actualState(source, moment);
+  if (moment === undefined) {
+    if (options.writes && state.revision === undefined) await requireLastChanges(source);
+    return stateOf(source, state.revision);
   }
-  if (options.writes && state.revision === undefined) await requireLastChanges(source, revision);
-  return stateOf(source, revision);
+  const times = await TimeReport.of(source, options, moment);
+  if (options.writes) await requireLastChanges(source, times.chooser.around(moment).high);
+  return stateOf(source, await times.actualState(source, moment));
 }
 
 /**

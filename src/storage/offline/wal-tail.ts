@@ -1,10 +1,10 @@
-import type { Fs } from '../../../base/platform/files/fs.js';
-import type { LogFiles } from '../../../storage/offline/find-log.js';
-import type { LogReader } from '../../../storage/offline/log-reader.js';
-import type { EntryLog } from '../../../storage/offline/merged-log.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import type { LogFiles } from './find-log.js';
+import type { LogReader } from './log-reader.js';
+import type { EntryLog } from './merged-log.js';
 
 /*
- * The last entries of a large WAL are shown without reading all of it. Some entries before them are
+ * The last entries of a large WAL are read without reading all of it. Some entries before them are
  * read too, because outcomes, times and changed fields follow from earlier requests.
  */
 
