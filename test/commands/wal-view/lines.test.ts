@@ -76,7 +76,7 @@ describe('the readable lines of a WAL', () => {
       (await writeMember(requests, { voters: 3, applied: 10, commit: 11 })).path,
     );
     expect(text).toContain('lacks the last 2 entries');
-    expect(text).toMatch(/= a\n.*… {2}\[may be uncommitted\]\n$/);
+    expect(text).toMatch(/= a\n.*….*long {2}\[may be uncommitted\]\n += b\n$/);
     const alone = await writeMember(requests, { applied: 10, commit: 11 });
     expect(await screen(DumpLogs, alone.path)).not.toContain('uncommitted');
   });
