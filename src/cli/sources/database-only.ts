@@ -22,8 +22,8 @@ export async function warnOfLag(
   path: string,
   terminal: Pick<Terminal, 'error'>,
 ): Promise<void> {
-  const { lagOfStopped, lagText } = await import('../../tools/replay/examination/database-lag.js');
-  const lag = await lagOfStopped(nodeFs, path);
+  const { lastingLagOf, lagText } = await import('../../tools/replay/examination/database-lag.js');
+  const lag = await lastingLagOf(nodeFs, path);
   const words = { path, name: source.name, readsWal: false };
   if (lag !== undefined) terminal.error(`Warning: ${source.withName(lagText(lag, words))}\n`);
 }

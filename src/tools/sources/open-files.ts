@@ -7,7 +7,7 @@ import {
   databasePath,
   UndecidedDatabaseError,
 } from '../files/database/database.js';
-import { type Lag, lagOfHung, lagOfStopped, lagText } from '../replay/examination/database-lag.js';
+import { type Lag, lagText, lastingLagOf } from '../replay/examination/database-lag.js';
 import { writeCaughtUp } from '../replay/examination/later-changes.js';
 import type { Shortfall } from './completeness.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
@@ -45,7 +45,7 @@ export async function openFiles(options: FileSourceOptions): Promise<KeySource> 
   const { fs, path, walDirectory, revision = Number.POSITIVE_INFINITY } = options;
   const files =
     walDirectory === undefined ? await logAt(fs, path) : await findLog(fs, walDirectory);
-  if (files === undefined) return openAsStored(options, path, await lagOfStopped(fs, path));
+  if (files === undefined) return openAsStored(options, path, await lastingLagOf(fs, path));
   const pathIsLog = walDirectory === undefined && (!files.isWhole || files.directory === path);
   const isLogNamed = pathIsLog || walDirectory !== undefined;
   const directory = walDirectory === undefined ? files.dataDirectory : path;
@@ -53,11 +53,7 @@ export async function openFiles(options: FileSourceOptions): Promise<KeySource> 
   const dataDirectory = file === undefined ? undefined : directory;
   // Only the WAL decides between two databases, and the directory may not have it.
   const own = walDirectory === undefined ? dataDirectory : file;
-  const lag =
-    own === undefined
-      ? undefined
-      : ((await lagOfStopped(fs, own, files.directory)) ??
-        (await lagOfHung(fs, own, files.directory)));
+  const lag = own === undefined ? undefined : await lastingLagOf(fs, own, files.directory);
   if (own !== undefined && lag?.fault?.kind === 'foreign') return openAsStored(options, own, lag);
   const stored =
     own === undefined ? undefined : await openCaughtUp(options, { own, lag, files }, isLogNamed);

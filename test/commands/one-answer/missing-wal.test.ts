@@ -1,4 +1,4 @@
-import { cp, rename, rm, truncate, utimes, writeFile } from 'node:fs/promises';
+import { cp, readdir, rename, rm, truncate, utimes, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { create } from 'tar';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -237,7 +237,7 @@ describe('a running member whose database is no longer written', () => {
     await utimes(database, now / 1000, now / 1000 - idleSeconds);
     const clock = vi.spyOn(nodeClock, 'wallMillis').mockReturnValue(now);
     onTestFinished(() => clock.mockRestore());
-    return { path, member };
+    return { path, database, member };
   }
 
   it('is read with the changes in its WAL', async () => {
@@ -251,6 +251,45 @@ describe('a running member whose database is no longer written', () => {
     const { path } = await hungMember(0.5);
     const answer = { stdout: '/mode\nfirst\n', stderr: '' };
     expect(await etcdkit(`get /mode --from=${path}`)).toMatchObject(answer);
+  });
+
+  it.each(['hashkv DIRECTORY', 'data du DIRECTORY', 'get /mode --from=FILE'])(
+    'is named by "%s", which reads the database as it is',
+    async (words) => {
+      const stderrAfter = async (idleSeconds: number) => {
+        const { path, database } = await hungMember(idleSeconds);
+        return (await etcdkit(words.replace('DIRECTORY', path).replace('FILE', database))).stderr;
+      };
+      expect(await stderrAfter(5)).toContain('lacks later changes');
+      expect(await stderrAfter(0.5)).not.toContain('Warning');
+    },
+  );
+
+  it('is not copied from, if its WAL is damaged', async () => {
+    const { path, member } = await hungMember(5);
+    await member.put('/last', 'x');
+    const wal = join(path, 'member', 'wal');
+    await flip(
+      join(wal, `${(await readdir(wal)).find((name) => name.endsWith('.wal'))}`),
+      'second',
+    );
+    const { run, value } = await target();
+    const stderr = expect.stringContaining('damaged or incomplete');
+    expect(await run(`cp /mode /copy --from=${path}`)).toMatchObject({ stderr, exitCode: 1 });
+    expect(await value('/copy')).toBeUndefined();
+  });
+
+  it('is no doubt if it is only idle, wherever its WAL is', async () => {
+    for (const flags of [[], [`--wal-dir=${await tempDir()}`]]) {
+      const path = await tempDir();
+      const earlier = await startMember(path, flags);
+      await earlier.put('/mode', 'first');
+      await earlier.stop();
+      await startMember(path, [...flags, '--backend-batch-interval=1h']);
+      await utimes(join(path, 'member', 'snap', 'db.lmdb'), 0, 0);
+      expect(await etcdkit(`get /mode --from=${path}`)).toMatchObject({ stderr: '' });
+      expect((await etcdkit('hashkv', path)).stderr).not.toContain('Warning');
+    }
   });
 
   function beforeCopy(action: (path: string) => Promise<unknown>): void {

@@ -98,7 +98,7 @@ export class EntryTable {
     return [...date, line, ...below, ...details].join('\n');
   }
 
-  /** The keys of a lease, a value and its changes get a second line, if the first has no room for them. */
+  /** The keys of a lease, a value and its changes get a second line, if the first has no room. */
   #wordsOf(described: DescribedEntry, room: number): string[] {
     const { logged, writes, moreWrites } = described;
     const user = 'caller' in logged ? logged.caller.username : '';

@@ -5,7 +5,7 @@ import { committedIndex } from '../../../member/replay/outcomes/log-outcomes.js'
 import { factsOf, type StoredFacts } from '../../../member/replay/outcomes/stored-facts.js';
 import { findLog, type LogFiles } from '../../../storage/offline/find-log.js';
 import { filesFrom } from '../../../storage/offline/wal-tail.js';
-import { lagOfStopped } from '../../replay/examination/database-lag.js';
+import { lastingLagOf } from '../../replay/examination/database-lag.js';
 import { memberFiles } from '../../replay/examination/member-files.js';
 import { MemberLog } from '../../replay/outcomes/member-log.js';
 import type { Shortfall } from '../../sources/completeness.js';
@@ -62,7 +62,7 @@ export async function openStateFiles(options: StateOptions): Promise<StateFiles>
   cleanups.add(() => database?.close());
   await database?.checkHash(new AbortController().signal);
   const facts = await database?.read(factsOf);
-  const lag = files === undefined ? await lagOfStopped(fs, path) : undefined;
+  const lag = files === undefined ? await lastingLagOf(fs, path) : undefined;
   if (lag !== undefined) options.report(await lagShortfall(options, lag));
   const wal = files && (await openWal(options, files, dataDirectory, facts));
   const isInUse =

@@ -87,43 +87,29 @@ export async function lagOf(fs: Fs, path: string, walDirectory?: string): Promis
     : { dataDirectory, appliedIndex, lastIndex, fault };
 }
 
-/** Like {@link lagOf}, but undefined for a running member, whose database always lags a little. */
-export async function lagOfStopped(
+/**
+ * Like {@link lagOf}, but undefined for a member that works, whose database always lags a little.
+ * One that runs and has not written to its database for a while is idle, or it hangs. Then the
+ * database lacks acknowledged changes for as long as that lasts.
+ */
+export async function lastingLagOf(
   fs: Fs,
   path: string,
   walDirectory?: string,
 ): Promise<Lag | undefined> {
   try {
-    const dataDirectory = dataDirectoryOf(await databasePath(fs, path, walDirectory));
-    if (dataDirectory === undefined || (await isRunning(fs, dataDirectory))) return undefined;
-    return await lagOf(fs, path, walDirectory);
-  } catch (error) {
-    // The caller opens the database too, and reports why it cannot be read.
-    if (isMemberFileError(error)) return undefined;
-    throw error;
-  }
-}
-
-/**
- * Like {@link lagOf}, for a member that runs and has not written to its database for a while. It is
- * idle, or it hangs, and then its database lacks acknowledged changes for as long as that lasts.
- */
-export async function lagOfHung(
-  fs: Fs,
-  path: string,
-  walDirectory: string,
-): Promise<Lag | undefined> {
-  try {
     const file = await databasePath(fs, path, walDirectory);
     const dataDirectory = dataDirectoryOf(file);
-    if (dataDirectory === undefined || !(await isRunning(fs, dataDirectory))) return undefined;
+    if (dataDirectory === undefined) return undefined;
+    if (!(await isRunning(fs, dataDirectory))) return await lagOf(fs, file, walDirectory);
     const written = await modifiedMillisOf(file);
     if (Math.abs(nodeClock.wallMillis() - (written ?? 0)) < MAX_USUAL_LAG_MILLIS) return undefined;
     const lag = await lagOf(fs, file, walDirectory);
-    // A WAL that is being written may look damaged.
-    if (lag === undefined || lag.fault !== undefined) return undefined;
+    // Its WAL lies elsewhere, and nothing else tells a hung member from one that is idle.
+    if (lag === undefined || lag.fault?.kind === 'missing') return undefined;
     return { ...lag, hasGoneOn: async () => (await modifiedMillisOf(file)) !== written };
   } catch (error) {
+    // The caller opens the database too, and reports why it cannot be read.
     if (isMemberFileError(error) || error instanceof DatabaseChangedError) return undefined;
     throw error;
   }

@@ -21,8 +21,8 @@ import { MemberLog } from '../outcomes/member-log.js';
 import { changesState, type Lag } from './database-lag.js';
 
 /*
- * Applies the changes that the database of a stopped or hung member lacks (`database-lag.ts`) from its WAL to a
- * temporary copy.
+ * Applies the changes that the database of a stopped or hung member lacks (`database-lag.ts`) from
+ * its WAL to a temporary copy.
  */
 
 interface CaughtUp {

@@ -74,23 +74,26 @@ export class JoinedHistory implements JoinedSource {
   }
 
   shortfalls(): Shortfall[] {
-    const { all, revisions, sources, open } = this.#known;
+    const { sources, open } = this.#known;
     // If the history includes a running cluster, an unusable backup is no shortfall: the latest
     // state comes from the cluster, and the revisions of that backup show as a gap. The user has
     // been warned of the backup when the store was opened.
     const ofStores = this.#cluster ? [] : open.flatMap(({ group }) => group.shortfalls);
-    // Nor does it matter that a database may be out of date, if another source goes on from its end.
-    const ofSources = sources.flatMap((source) => {
-      const ends = all.filter((extent) => extent.source === source).map(({ last }) => last);
-      const end = Math.max(0, ...ends);
-      return source.shortfalls().flatMap((each): Shortfall[] => {
-        const hasEnd = this.#cluster === undefined && end === revisions.current;
-        if (each.kind !== 'stale-database' || hasEnd) return [each];
-        const isBeforeGap = revisions.gaps?.some(({ from }) => from === end + 1);
-        return isBeforeGap ? [{ ...each, kind: 'caveat' }] : [];
-      });
-    });
+    const ofSources = sources.flatMap((source) => this.#shortfallsOf(source));
     return [...ofSources, ...ofStores];
+  }
+
+  /** That a database may be out of date does not matter if another source goes on from its end. */
+  #shortfallsOf(source: KeySource): readonly Shortfall[] {
+    const { all, revisions } = this.#known;
+    const own = all.filter((extent) => extent.source === source);
+    const end = Math.max(0, ...own.map(({ last }) => last));
+    if (this.#cluster === undefined && end === revisions.current) return source.shortfalls();
+    const isBeforeGap = revisions.gaps?.some(({ from }) => from === end + 1);
+    return source.shortfalls().flatMap((each): Shortfall[] => {
+      if (each.kind !== 'stale-database') return [each];
+      return isBeforeGap ? [{ ...each, kind: 'caveat' }] : [];
+    });
   }
 
   async checked(): Promise<void> {
