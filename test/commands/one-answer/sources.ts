@@ -106,7 +106,13 @@ export async function makeSources(
     { name: 'an archive', location: at('killed.tgz'), logStart, ...killed },
   );
   await execa('tar', ['-czf', at('killed.tgz'), '-C', home, 'killed']);
-  await (await start({ ports })).terminate();
+  member = await start({ ports });
+  // etcd handles signals only a moment after it answers. A hash makes it commit its database first.
+  await withClient(endpoint, async (client) => {
+    await client.kv.range({ key: '/' });
+    await client.maintenance.hash({});
+  });
+  await member.terminate();
   sources.push({ name: 'stopped', location: await copy('stopped'), logStart, ...now() });
   await start({ ports });
   return [{ name: 'live', location: endpoint, ...now() }, ...sources];
