@@ -11,6 +11,8 @@ WORKDIR /src
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
+# The commit that the program names; .git is not copied.
+ARG ETCDKIT_COMMIT
 RUN node scripts/archive.js --image /image
 
 FROM ${BASE}

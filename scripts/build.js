@@ -38,6 +38,7 @@ import { buildPage } from './build-page.js';
 import { BUNDLES } from './bundles.js';
 import { LIBRARY, WORKERS } from './entry-points.js';
 import { createManifest, startConstants } from './oclif-manifest.js';
+import { commitOf } from './packing/commit.js';
 import { removeUnusedDeclarations } from './packing/declarations.js';
 import { licenceNotices } from './packing/licences.js';
 
@@ -56,6 +57,8 @@ const SHORT_NAMES = { compress: false, mangle: { toplevel: true, keepNames: true
 /** Also removes the white space. */
 const COMPACT = { sourcemap: false, minify: SHORT_NAMES };
 const ES_MODULES = { ...COMPACT, format: 'esm', entryFileNames: '[name].js' };
+
+const CONSTANTS = { COMMIT_OF_SOURCES: JSON.stringify(commitOf(root)) };
 
 const written = new Set();
 /** The paths of all files whose code is in a bundle. */
@@ -154,7 +157,7 @@ async function bundle({ define = {}, ...inputOptions }, outputOptions = {}) {
   const { output } = await rolldown({
     platform: 'node',
     external: EXTERNAL,
-    transform: { target: 'node20', define },
+    transform: { target: 'node20', define: { ...CONSTANTS, ...define } },
     // A module may be loaded late by one part of the program, and at once by another.
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
     write: false,

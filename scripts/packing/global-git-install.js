@@ -9,13 +9,14 @@
  * `bundleDependencies`: npm unpacks a package with a bundle before its other dependencies.
  */
 import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
+import { isCloneOfNpm } from './commit.js';
 
 /** Returns the global link to the working directory, if that is a temporary clone of npm's. */
 export function linkToTemporaryClone() {
   const { npm_config_global: isGlobal, npm_config_global_prefix: prefix = '' } = process.env;
   const clone = realpathSync('.');
-  if (isGlobal !== 'true' || !basename(clone).startsWith('git-clone')) return undefined;
+  if (isGlobal !== 'true' || !isCloneOfNpm(clone)) return undefined;
   const { name } = JSON.parse(readFileSync('package.json', 'utf8'));
   return ['lib/node_modules', 'node_modules']
     .map((folder) => join(prefix, folder, name))

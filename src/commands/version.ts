@@ -1,4 +1,4 @@
-import { API_VERSION, ETCD_VERSION, PACKAGE_VERSION } from '../base/version.js';
+import { API_VERSION, BUILD_COMMIT, ETCD_VERSION, PACKAGE_VERSION } from '../base/version.js';
 import { BaseCommand } from '../cli/frame/bases/base-command.js';
 import type { ProgramName } from '../cli/frame/catalog/programs.js';
 
@@ -14,10 +14,16 @@ export default class Version extends BaseCommand {
 
   protected override async execute(): Promise<void> {
     const { program } = this.invocation;
+    const api = `API version: ${API_VERSION}`;
     const lines =
       program === 'etcdkit'
-        ? [`etcdkit version: ${PACKAGE_VERSION}`, `etcd version: ${ETCD_VERSION}`]
-        : [`${program} version: ${ETCD_VERSION}`];
-    this.terminal.out(`${[...lines, `API version: ${API_VERSION}`].join('\n')}\n`);
+        ? [
+            `etcdkit version: ${PACKAGE_VERSION}`,
+            `etcd version: ${ETCD_VERSION}`,
+            api,
+            `Git SHA: ${BUILD_COMMIT}`,
+          ]
+        : [`${program} version: ${ETCD_VERSION}`, api];
+    this.terminal.out(`${lines.join('\n')}\n`);
   }
 }

@@ -7,6 +7,7 @@ import type {
   ServiceState,
 } from '../base/platform/process/service-manager.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
+import { PACKAGE_VERSION } from '../base/version.js';
 import { type ConnectDiscovery, DiscoveryError } from '../member/bootstrap/v3-discovery.js';
 import { MemberRemovedError } from '../member/local-member.js';
 import { LostEntriesError } from '../member/repair/lost-entries-error.js';
@@ -88,6 +89,8 @@ export async function runServe(argv: readonly string[], host: ServeHost): Promis
       hasColours: (host.environment.NO_COLOR ?? '') === '',
       clock: nodeClock,
       fs: nodeFs,
+      // A line of its own would surprise the programs that find a start by etcd's first lines.
+      firstFields: { 'etcdkit-version': PACKAGE_VERSION, 'git-sha': host.build.gitSha },
     });
     try {
       replayLogs(log.logger, logs);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { formatGoDuration, formatGoMillis } from '../base/go-format.js';
 import type { LogFields } from '../base/logger.js';
 import { SYSTEM_NAME } from '../base/platform/process/system-name.js';
-import { ETCD_VERSION } from '../base/version.js';
+import { BUILD_COMMIT, ETCD_VERSION } from '../base/version.js';
 import type { ClusterDiscovery } from '../member/bootstrap/cluster-discovery.js';
 import type { LocalMember } from '../member/local-member.js';
 import { formatId } from '../member/membership/member.js';
@@ -26,7 +26,7 @@ export function startFields(
   const walDir = config.walDir ?? '';
   return {
     'etcd-version': ETCD_VERSION,
-    'git-sha': '',
+    'git-sha': BUILD_COMMIT,
     'go-version': `node${process.versions.node}`,
     'go-os': SYSTEM_NAME,
     'go-arch': process.arch,

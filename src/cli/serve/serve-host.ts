@@ -12,6 +12,7 @@ import {
 } from '../../base/platform/process/service-manager.js';
 import { raise } from '../../base/platform/process/signals.js';
 import { SYSTEM_NAME } from '../../base/platform/process/system-name.js';
+import { BUILD_COMMIT } from '../../base/version.js';
 import type { ServeEnd, ServeHost, StopSignal } from '../../server/serve.js';
 import type { ProgramName } from '../frame/catalog/programs.js';
 
@@ -35,7 +36,7 @@ export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
     // to the library grpc-js.
     ...(process.env.ETCDKIT_TRANSPORT === 'grpc-js' ? { transport: 'grpc-js' } : {}),
     build: {
-      gitSha: '',
+      gitSha: BUILD_COMMIT,
       runtime: `node${process.versions.node}`,
       platform: `${SYSTEM_NAME}/${process.arch}`,
     },

@@ -50,7 +50,7 @@ export type ParsedServerConfig =
 
 /** Build information for `--version`. */
 export interface BuildInfo {
-  /** Hash of the commit; empty if unknown. */
+  /** The commit of the build. */
   readonly gitSha: string;
   /** For example `node20.20.2`. */
   readonly runtime: string;

@@ -22,6 +22,8 @@ export interface LogEnvironment {
   readonly hasColours: boolean;
   /** The socket of systemd's journal, for tests; default: the system's journal socket. */
   readonly journalSocket?: string | undefined;
+  /** Added to the first line that is written, whichever the settings and the level make that. */
+  readonly firstFields?: LogFields;
 }
 
 /** The identifier of the server's entries in the systemd journal. */
@@ -76,7 +78,10 @@ export async function openServerLog(
       outputs.push({ encode, write: (text) => file.write(text) });
     }
   }
-  const sink = new LogSink(config.level, environment.clock, (entry) => {
+  let { firstFields } = environment;
+  const sink = new LogSink(config.level, environment.clock, (given) => {
+    const entry = firstFields ? { ...given, fields: { ...given.fields, ...firstFields } } : given;
+    firstFields = undefined;
     for (const { encode: encodeEntry, write } of outputs) write(encodeEntry(entry), entry.level);
   });
   return {

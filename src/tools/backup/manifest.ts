@@ -60,6 +60,8 @@ export interface Manifest {
   readonly durationMillis: number;
   /** Program and version that made the backup. */
   readonly createdBy: string;
+  /** The commit of that program's build. Release 0.1.0 recorded none. */
+  readonly git_sha?: string | undefined;
   /** The cluster id and the member id are in hexadecimal. */
   readonly clusterId: string;
   readonly memberId: string;

@@ -7,6 +7,7 @@ import { counted } from '../../base/counted.js';
 import { humanizeBytes, printable } from '../../base/go-format.js';
 import { listText } from '../../base/list-text.js';
 import { type Colours, NO_COLOURS } from '../../base/platform/colours.js';
+import { BUILD_COMMIT, PACKAGE_VERSION } from '../../base/version.js';
 import { OTHER_FLAGS, startCommand } from './advice.js';
 import { CATALOGUE } from './catalogue/catalogue.js';
 import type { Severity } from './catalogue/declaration.js';
@@ -314,5 +315,7 @@ export function bundleJson(
     : { ...facts, directories, ranges, recentWrites, slowness, terminating: undefined };
   // Readers of earlier bundles expect the one log that the doctor then took as `log`.
   const bundled = { ...shown, log: shown.logs?.[0] };
-  return `${JSON.stringify({ doctor: 1, verdicts: diagnose(shown), facts: bundled }, undefined, 1)}\n`;
+  const build = { created_by: `etcdkit ${PACKAGE_VERSION}`, git_sha: BUILD_COMMIT };
+  const bundle = { doctor: 1, ...build, verdicts: diagnose(shown), facts: bundled };
+  return `${JSON.stringify(bundle, undefined, 1)}\n`;
 }

@@ -33,6 +33,7 @@ let directory: TempDir;
 let prefix: string;
 let home: string;
 let warnings: string;
+let commit: string;
 
 /** Runs a shell command with the test's directory as the place of npm's global packages. */
 function shell(command: string, cwd = directory.path, settings: Record<string, string> = {}) {
@@ -101,6 +102,7 @@ describe('npm install -g from a git URL', () => {
     for (const argv of [['init'], ['add', '.'], ['commit', '--no-gpg-sign', '-m', 'all']]) {
       await execa('git', [...author, ...argv], { cwd: clone });
     }
+    commit = (await execa('git', ['rev-parse', 'HEAD'], { cwd: clone })).stdout;
     const [command = ''] =
       /npm install -g [^`]*git\+URL/.exec(readDocument('docs/installing.md')) ?? [];
     expect(readDocument('docs/testing.md')).toContain(`run: ${command}\n`);
@@ -111,6 +113,10 @@ describe('npm install -g from a git URL', () => {
   it('unpacks without a warning, and lacks no package', async () => {
     expect(warnings).not.toMatch(/\btar\b|TAR_ENTRY_ERROR/);
     expect((await npm('ls', '-g', '--all')).stdout).toContain('lmdb@');
+  });
+
+  it('names the commit that was installed', async () => {
+    expect((await etcdkit(['version'])).stdout.split('\n')).toContain(`Git SHA: ${commit}`);
   });
 
   it('runs the examples of the README in their order', async () => {
@@ -151,6 +157,7 @@ describe('npm install -g from a git URL', () => {
     const program = join(other, 'bin/etcdkit');
     const put = `${program} put a 1 ${PATIENT_DIAL} ${PATIENT_COMMAND}`;
     expect((await shell(`${program} exec --auth -- ${put}`)).stdout).toBe('OK');
+    expect((await shell(`${program} version`)).stdout).toContain(commit);
   });
 
   it(`takes at most ${MAX_MEGABYTES} MB, with the licences of what is bundled`, async () => {

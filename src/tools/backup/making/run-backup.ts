@@ -1,6 +1,6 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
-import { PACKAGE_VERSION } from '../../../base/version.js';
+import { BUILD_COMMIT, PACKAGE_VERSION } from '../../../base/version.js';
 import { FileGrowth } from '../../../storage/file-growth.js';
 import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
 import { membersDigest, storedMembers } from '../../files/snapshot-restore/stored-members.js';
@@ -97,6 +97,7 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
       startedAt: startedAt.toISOString(),
       durationMillis: Math.round(clock.monotonicMillis() - startedMillis),
       createdBy: `etcdkit ${PACKAGE_VERSION}`,
+      git_sha: BUILD_COMMIT,
       clusterId: source.clusterId.toString(16),
       memberId: source.memberId.toString(16),
       serverVersion: source.serverVersion,
