@@ -28,7 +28,7 @@ const TABLES: Readonly<Record<string, Table>> = {
     format: footprintTable,
   },
   'go-client': { args: '--only go-client --runs 3', without: /CPU/ },
-  apiserver: { args: '--only apiserver --runs 1', without: /idle|resident/ },
+  apiserver: { args: '--only apiserver --runs 3', without: /idle|resident/ },
   'light-load': { args: '--only light-load --runs 3' },
   lists: { args: '--only first-range,list --runs 3' },
   large: { args: '--only large --runs 3 --gigabytes 1' },
