@@ -10,7 +10,7 @@ const PLACES = {
   'src/base/version.ts': /(?<=PACKAGE_VERSION = ')[^']+/g,
   'charts/etcdkit/Chart.yaml': /(?<=^version: |^appVersion: ")[^"\s]+/gm,
   'docs/examples/etcd-follow.yaml': IMAGE_TAG,
-  'docs/installing.md': IMAGE_TAG,
+  'docs/installing.md': /(?<=\betcdkit:|^etcdkit version: )\d\S*/gm,
 };
 
 try {
