@@ -16,11 +16,11 @@ export const STEPS = {
   startSingle: block('operating.md', 'enable --now etcd'),
   startMember: block('operating.md', 'cp a/etcd.service'),
   backUpNode: block('backups.md', 'enable --now etcd-follow'),
-  restoreNode: block('backups.md', '--kubeadm --with-files'),
-  startNode: block('backups.md', 'systemctl restart kubelet'),
+  restoreNode: block('restoring.md', '--kubeadm --with-files'),
+  startNode: block('restoring.md', 'systemctl restart kubelet'),
   startFollower: block('backups.md', 'enable --now etcd-follow').match(/^systemctl .*/m)[0],
   startTimer: block('backups.md', 'enable --now etcd-backup.timer'),
-  restoreInPlace: block('disaster-recovery.md', 'systemctl stop etcd'),
+  restoreInPlace: block('restoring.md', 'systemctl stop etcd'),
   encryptVolume: block('security.md', 'luksFormat'),
 };
 

@@ -8,9 +8,9 @@ import { unitScript } from './unit-script.js';
 const PAGE = 'docs/backups.md';
 const SET_UP = 'Back up a control plane';
 
-/** Returns the commands of each block under a heading of the backup guide. */
-export const commandsUnder = (heading: string): string[] =>
-  shellBlocks(PAGE, heading)
+/** Returns the commands of each block under a heading of a guide. */
+export const commandsUnder = (heading: string, page = PAGE): string[] =>
+  shellBlocks(page, heading)
     .flatMap(stepsOf)
     .map(({ commands }) => commands);
 

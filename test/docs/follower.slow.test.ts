@@ -89,7 +89,7 @@ describe.skipIf(!canRunNodes)('on a machine of its own', () => {
     await expectFilesOf(node, own);
   });
 
-  it('a node that is not lost goes back by the steps of docs/kubernetes.md', async () => {
+  it('a node that is not lost goes back by the steps of docs/restoring.md', async () => {
     const network = await privateNetwork();
     const [operator, node] = [await operatorIn(network), await kubeadmNode(network)];
     await node.run('etcdkit --kubeadm put color green');
@@ -99,7 +99,7 @@ describe.skipIf(!canRunNodes)('on a machine of its own', () => {
     await node.powerOff();
     await node.write('key.txt', await operator.own.read('key.txt'));
     await node.run('mv /etc/kubernetes/manifests/* /var/lib/etcd/member .');
-    const [restore = ''] = commandsUnder('Restore a control plane');
+    const [restore = ''] = commandsUnder('Restore a control plane', 'docs/restoring.md');
     await expect(operator.type(node, restore)).rejects.toThrow('/etc/kubernetes/enc/enc.yaml');
     await operator.type(node, `mv /etc/kubernetes/enc/enc.yaml .\n${restore}`);
     await startPod(node, 'etcd');
@@ -119,7 +119,7 @@ describe.skipIf(!canRunNodes)('on a machine of its own', () => {
     const follower = await operator.setUpBackup(server, settingsUnder('k3s and RKE2'));
     expect(await follower.stop('SIGTERM'), follower.log()).toBe(0);
     const rebuilt = await operator.replace(server);
-    await operator.type(rebuilt, commandsUnder('k3s and RKE2')[0] ?? '');
+    await operator.type(rebuilt, commandsUnder('k3s and RKE2', 'docs/restoring.md')[0] ?? '');
     expect(await rebuilt.read(`${K3S}/token`)).toBe('K10::server:word\n');
     await rebuilt.run('etcdutl snapshot restore restored.db');
   });

@@ -15,7 +15,7 @@ it.each([...new Set([...tracked, ...manualPages()])])(
 );
 
 it('finds broken links and anchors', () => {
-  const markdown = '[a](none.md) [b](#none) [c](../README.md#none) [d](#restore) [e](moving.md)';
+  const markdown = '[a](none.md) [b](#none) [c](../README.md#none) [d](#stores) [e](moving.md)';
   expect(linksOf('docs/backups.md', markdown).filter((link) => isBroken(link))).toEqual([
     'docs/none.md',
     'docs/backups.md#none',

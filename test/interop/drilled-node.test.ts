@@ -24,7 +24,7 @@ import { until } from '../support/until.js';
 
 /* Compares the verdicts of the drill with what a real API server and a real etcd make of the files. */
 
-const [RESTORE = ''] = commandsUnder('Restore a control plane');
+const [RESTORE = ''] = commandsUnder('Restore a control plane', 'docs/restoring.md');
 const UNIT = '/etc/systemd/system/etcd.service';
 const ENCRYPTION = '/etc/kubernetes/enc/enc.yaml';
 

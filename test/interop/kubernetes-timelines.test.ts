@@ -46,17 +46,16 @@ it.skipIf(!hasKubernetes || release === undefined)(
         .replace('--data-dir restored', `--data-dir ${directory} --rev ${restored}`)
         .replace('1201', String(restored + 1));
     await site.succeed(
-      here(shellBlocks('docs/kubernetes.md', 'Restore everything')[0]?.text ?? ''),
+      here(shellBlocks('docs/restoring.md', 'External etcd of Kubernetes').at(-1)?.text ?? ''),
     );
     const [member = ''] = await readdir(directory);
     etcd = await startRealEtcd({ release, ports, dataDir: join(directory, member) });
     plane = await startControlPlane(settings);
     expect((await plane.api.send('GET', `${MAPS}/orders`)).status).toBe(404);
     await site.changeKey();
-    for (const { commands, shown } of shellBlocks(
-      'docs/disaster-recovery.md',
-      'After a restore',
-    ).flatMap(stepsOf)) {
+    for (const { commands, shown } of shellBlocks('docs/restoring.md', 'After a restore').flatMap(
+      stepsOf,
+    )) {
       const { stdout } = await site.succeed(here(commands));
       expect(missingLine(shown, stdout), stdout).toBeUndefined();
     }

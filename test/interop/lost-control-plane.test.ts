@@ -15,22 +15,22 @@ import {
 import { privateNetwork, type Service } from '../support/nodes/machine.js';
 import { until } from '../support/until.js';
 
-/* Follows docs/backups.md from the set-up of the backup to the recovery of all nodes. */
+/* Follows docs/backups.md and docs/restoring.md from the set-up of the backup to the recovery of all nodes. */
 
-const [RESTORE = '', START = ''] = commandsUnder('Restore a control plane');
+const [RESTORE = '', START = ''] = commandsUnder('Restore a control plane', 'docs/restoring.md');
 const [RESTART_KUBELET, WAIT = '', DOCTOR = ''] = START.split('\n');
 const [README_RESTORE] = shellBlocks('README.md', 'After an incident').flatMap(stepsOf);
 const ADMIN = 'kubectl --kubeconfig=admin.conf';
 
-it.each(['Back up a control plane', 'Restore a control plane'])(
-  '"%s" takes at most five commands',
-  (heading) => {
-    const text = commandsUnder(heading)
-      .join('')
-      .replace(/<<'EOF'.*?\nEOF/s, '');
-    expect(text.trim().split(/\n|;|&&/).length).toBeLessThanOrEqual(5);
-  },
-);
+it.each([
+  ['Back up a control plane', 'docs/backups.md'],
+  ['Restore a control plane', 'docs/restoring.md'],
+])('"%s" takes at most five commands', (heading, page) => {
+  const text = commandsUnder(heading, page)
+    .join('')
+    .replace(/<<'EOF'.*?\nEOF/s, '');
+  expect(text.trim().split(/\n|;|&&/).length).toBeLessThanOrEqual(5);
+});
 
 it("the README shows the guide's restore", () => {
   expect(RESTORE).toContain(README_RESTORE?.commands);
