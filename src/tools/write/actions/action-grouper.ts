@@ -20,7 +20,7 @@ import { type ObservedChange, observe } from './observed-change.js';
  * and times show no pause. Or it belongs to a Helm release whose command is still running. Or it is
  * part of the cascade of a deletion: the removal of what the deleted object owned or contained. Or
  * it is a deletion by which a sync prunes what it no longer needs. Routine changes, such as
- * heartbeats and statuses, are only counted. docs/reference/actions.md states the rules for users.
+ * heartbeats and statuses, are only counted. ../DESIGN.md has the rules.
  */
 
 /** A longer pause of a writer ends its action, in ms. */
