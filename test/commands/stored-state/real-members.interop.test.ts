@@ -161,6 +161,19 @@ describeReleases('--from prints what etcdctl printed', ['main', 6, 4, 5], (relea
     expect(await answers([...lines, ...rights], `--from=${server.dataDir}`)).toEqual(expected);
   });
 
+  it('after authentication was enabled in a full database', async () => {
+    const server = await start({ release, flags: [LAGGING] });
+    await withClient(server.endpoint, (client) =>
+      client.maintenance.alarm({ action: 1, alarm: 1, memberID: 7n }),
+    );
+    for (const line of ['user add root:secret', 'user grant-role root root', 'auth enable'])
+      server.ctl(line.split(' '));
+    await withClient(server.endpoint, (client) => client.auth.roleAdd('r0'), ROOT);
+    const expected = liveAnswers(server, ['role list'], LOGIN);
+    await server.kill();
+    expect(await answers(['role list'], `--from=${server.dataDir}`)).toEqual(expected);
+  });
+
   it('from a snapshot, and from the member that was restored from it', async () => {
     const root = await tempDir();
     const [snapshot, dataDir] = [join(root, 'snapshot.db'), join(root, 'restored')];

@@ -239,6 +239,9 @@ export class Replay {
     const { authorizer, alarms } = this.#parts;
     const { version } = this;
     if (dependsOnRelease(version, authorizer, logged)) return true;
+    // This is refused only if authentication is on already, and would then change nothing. etcd 3.4
+    // commits its effect without its index, so a replay may well meet it a second time.
+    if (logged.kind === 'authEnable') return false;
     if (
       !alarms.has(AlarmType.NOSPACE) ||
       ANSWERS_ONLY.has(logged.kind) ||
