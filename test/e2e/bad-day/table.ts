@@ -220,9 +220,12 @@ export const TABLE: readonly Row[] = [
   }),
   // Only root may list the clients. Other users get their verdict, and are told what it lacks.
   cluster('doctor', 'LINK --bundle=OUT/bundle.json -w=json', {
-    // Past incidents depend on the load of the machine, and have the time of the run.
-    result: json(({ omissions, incidents: _, ...rest }) => [
+    // Past incidents and measured times depend on the load of the machine.
+    result: json(({ omissions, checks, incidents: _, ...rest }) => [
       rest,
+      checks.map((check: { name: string; state: string }) =>
+        check.name === 'latency' ? check.state : check,
+      ),
       omissions.filter((text: string) => text !== 'clients of LINK: etcdserver: permission denied'),
     ]),
   }),
