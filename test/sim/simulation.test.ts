@@ -42,6 +42,10 @@ if (!IS_ONE_SEED) {
   it(`the simulation of seed ${SEED}`, reproduceSeed);
 }
 
+it('a member that waits for its repair starts no storm of duplicated appends', async () => {
+  expect((await runSeed(343_060)).steps).toBeLessThan(1_000_000);
+});
+
 it('a seed always leads to the same run', async () => {
   const first = await runSeed(7);
   expect(await runSeed(7)).toEqual(first);

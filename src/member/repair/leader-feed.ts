@@ -12,6 +12,12 @@ const PATIENT_ROUNDS = 2;
 const MAX_LEADER_CHANGES = 8;
 /** Maximum number of append messages that wait to be applied; a leader sends no more. */
 const MAX_WAITING_APPENDS = 512;
+/**
+ * How often the same append is rejected in one round. A leader that remembers this member's log
+ * answers each rejection at once with that append, so the two would keep each other busy. A few
+ * repetitions make up for lost messages.
+ */
+const MAX_EQUAL_REJECTIONS = 8;
 
 export interface LeaderFeedParts {
   readonly id: bigint;
@@ -41,6 +47,7 @@ export class LeaderFeed {
   #received = { index: 0, term: 0 };
   #applying: Promise<void> = Promise.resolve();
   #waiting = 0;
+  #rejected = { term: 0, index: 0, count: 0 };
   #idleRounds = 0;
   #leaderChanges = 0;
   #isStopped = false;
@@ -53,14 +60,9 @@ export class LeaderFeed {
     const { voter, neededIndex, apply, onDone, onFatal } = this.#parts;
     const isCurrent = message.from === voter.leader && message.term === voter.term;
     if (!isCurrent || this.#waiting >= MAX_WAITING_APPENDS) return;
-    const { index, term } = this.#received;
+    const { index } = this.#received;
     if (message.index > index) {
-      this.#answer(message, {
-        index: message.index,
-        reject: true,
-        rejectHint: index,
-        logTerm: term,
-      });
+      this.#reject(message);
       return;
     }
     const entries = message.entries.filter(
@@ -91,6 +93,7 @@ export class LeaderFeed {
   round(): void {
     const { id, voter, logger, successors, send, onFatal } = this.#parts;
     const { leader, term } = voter;
+    this.#rejected.count = 0;
     if (leader === NONE || this.#waiting > 0) return;
     if (++this.#idleRounds < PATIENT_ROUNDS * (1 + this.#leaderChanges)) return;
     this.#idleRounds = 0;
@@ -117,6 +120,15 @@ export class LeaderFeed {
   stop(): Promise<void> {
     this.#isStopped = true;
     return this.#applying;
+  }
+
+  #reject(message: Message): void {
+    const { term, index } = message;
+    if (this.#rejected.term !== term || this.#rejected.index !== index)
+      this.#rejected = { term, index, count: 0 };
+    if (++this.#rejected.count > MAX_EQUAL_REJECTIONS) return;
+    const { index: rejectHint, term: logTerm } = this.#received;
+    this.#answer(message, { index, reject: true, rejectHint, logTerm });
   }
 
   #answer({ from, term }: Message, fields: Partial<Message>): void {
