@@ -22,7 +22,7 @@ const operator = (language: string, text: string) =>
   parseBlocks('the operator', `\`\`\`${language}\n${text.replace(/^ +/gm, '')}\n\`\`\``);
 
 it.skipIf(!hasEarlierCommit())(
-  'a data directory and a store of 1c24cb78 are upgraded by the steps of the page',
+  'a data directory and a store of 1c24cb78 are upgraded and downgraded as the page says',
   async () => {
     const cwd = await tempDir();
     const server = await buildEarlierServer(join(cwd, 'earlier'), '1c24cb78');
@@ -48,7 +48,7 @@ it.skipIf(!hasEarlierCommit())(
       operator(
         'sh',
         `kill $member; wait $member
-        etcdkit serve --data-dir=member.etcd ${URLS} 2>later.log &`,
+        etcdkit serve --data-dir=member.etcd ${URLS} 2>later.log & member=$!`,
       ),
       WAIT,
       AFTER_RESTART,
@@ -62,6 +62,16 @@ it.skipIf(!hasEarlierCommit())(
         red
         $ ${earlier} get size --from before-upgrade.db
         3`,
+      ),
+      // The check of a single member, and the way back with the writes since the upgrade.
+      operator(
+        'console',
+        `$ etcdkit put since upgrade ${TIMEOUTS}
+        $ kill $member; wait $member
+        $ etcdkit verify member.etcd
+        $ node ${server} --data-dir=member.etcd ${URLS} 2>>earlier.log &
+        $ ${earlier} wait since --value upgrade --timeout 2m
+        $ ${earlier} backup verify backups --identity key.txt --all`,
       ),
     ];
     await runBlocks(
