@@ -9,6 +9,9 @@ import { type CommandOptions, runCommand } from '../support/run-command.js';
 /** Sets the title of the window, and makes the following text blink. */
 const ESCAPES = '\x1b]0;title\x07\x1b[5m\u009b5m';
 
+/** Each run of doctor measures the latency anew, and gets other times. */
+const withoutTimes = (text: string) => text.replaceAll(/<?\d+ ms\b/g, 'N ms');
+
 let etcd: TestEtcd;
 
 beforeAll(async () => {
@@ -37,7 +40,7 @@ describe.each([
   it('adds colours on a terminal, and no other escape sequences', async () => {
     const shown = await output({ outIsTerminal: true });
     expect(shown).toContain(coloured);
-    expect(stripVTControlCharacters(shown)).toBe(await output({}));
+    expect(withoutTimes(stripVTControlCharacters(shown))).toBe(withoutTimes(await output({})));
     const others = shown
       .split('\x1b')
       .slice(1)
