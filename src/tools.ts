@@ -1,5 +1,6 @@
 /** `etcdkit/tools`: the operations for other programs. See docs/reference/tools.md. */
 export type { OperationOptions, StepProgress } from './base/operation.js';
+export { type Shortfall, ShortfallError, type ShortfallKind } from './base/shortfall.js';
 export { ToolError, type ToolErrorKind } from './base/tool-error.js';
 export { makeBackup, verifyBackup } from './tools/library/backups.js';
 export {

@@ -4,6 +4,7 @@
  */
 
 import { errorMessage } from '../base/errors.js';
+import { ShortfallError } from '../base/shortfall.js';
 import { ToolError, type ToolErrorKind, type ToolErrorOptions } from '../base/tool-error.js';
 
 /** Exit codes of etcdctl and etcdutl (etcd: pkg/cobrautl/error.go). */
@@ -17,10 +18,7 @@ export const ExitCode = {
   BadFeature: 4,
   Interrupted: 5,
   Io: 6,
-  /**
-   * Only etcdkit has this code: a part of the work was done, and the command has said what is
-   * missing.
-   */
+  /** Only etcdkit has this code. It comes from the table in `base/shortfall.ts`. */
   Incomplete: 7,
   /** Only `lock --try`: another client holds the lock. This is EX_TEMPFAIL of sysexits.h. */
   LockBusy: 75,
@@ -78,6 +76,8 @@ const TOOL_EXIT_CODES: Readonly<Record<ToolErrorKind, number>> = {
  */
 export function toolFailure(error: unknown): unknown {
   if (!(error instanceof ToolError)) return error;
+  if (error instanceof ShortfallError)
+    return new CommandFailure(error.exitCode, error.verdict, { cause: error, hint: error.hint });
   const { kind, message, hint, cause = error } = error;
   return new CommandFailure(TOOL_EXIT_CODES[kind], message, { cause, hint });
 }

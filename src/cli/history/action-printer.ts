@@ -54,7 +54,6 @@ interface ActionPrinterOptions {
  * changed keys, and the command that takes it back.
  */
 export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary> {
-  readonly purpose = 'changes';
   readonly #options: ActionPrinterOptions;
   readonly #style: LineStyle;
   readonly #clock = new DayClock();

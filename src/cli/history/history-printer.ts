@@ -42,7 +42,6 @@ interface HistoryPrinterOptions extends HistoryArguments {
  * read and which are compacted or missing. `ActionPrinter` uses it for that last line.
  */
 export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummary> {
-  readonly purpose = 'changes';
   readonly #options: HistoryPrinterOptions;
   readonly #isOneKey: boolean;
   /** Formats the changes if they are shown with times. */
@@ -149,7 +148,12 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
    */
   #noChanges({ summary, completeness }: ReadResult<HistorySummary>): string {
     if (completeness.has('stale-database')) return 'no change is known';
-    const isPartial = completeness.has('stale-end', 'missing-in-log', 'caveat', 'lost-changes');
+    const isPartial = completeness.has(
+      'stale-end',
+      'missing-in-log',
+      'unconfirmed',
+      'lost-changes',
+    );
     // For a single key, an empty list is proof even if some revisions are missing. A put in those
     // revisions would have left a value with its revision, and that value would have been listed.
     // This does not hold for a deletion, which leaves no value, nor if a period limits the list.

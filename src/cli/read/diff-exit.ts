@@ -9,13 +9,17 @@ import { CommandFailure, ExitCode, toolFailure } from '../exit.js';
 export const EXIT_DIFFERENT = 1;
 const EXIT_TROUBLE = 2;
 
-/**
- * Converts an error that ended such a command into a failure with the exit code 2. Only a failure
- * for an unsupported feature keeps its own code.
- */
+/** The codes that say more than "an error", and mean the same for all commands. */
+const KEPT_CODES: readonly number[] = [
+  ExitCode.BadFeature,
+  ExitCode.Incomplete,
+  ExitCode.BadArguments,
+];
+
+/** Converts an error that ended such a command into a failure with the exit code 2. */
 export function diffTrouble(thrown: unknown): unknown {
   const error = toolFailure(thrown);
-  if (error instanceof CommandFailure && error.exitCode === ExitCode.BadFeature) return error;
+  if (error instanceof CommandFailure && KEPT_CODES.includes(error.exitCode)) return error;
   const message = errorMessage(error);
   const hint = error instanceof CommandFailure ? error.hint : undefined;
   return new CommandFailure(EXIT_TROUBLE, message, { cause: error, hint });

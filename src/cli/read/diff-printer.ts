@@ -35,7 +35,6 @@ export function diffPrinter(
       ? textOf(difference, isSummary, decoding, colours)
       : differenceRecord(difference, format, decoding);
   return {
-    purpose: 'diff',
     part: (batch) => writeOutput(terminal, mapped(batch, lineOf)),
     async end({ summary }) {
       const { added, removed, changed } = summary;

@@ -93,7 +93,6 @@ export class ExtendedGet {
     });
     const readsOneKey = scope.rangeEnd.length === 0 && !isLatest(wanted.state);
     await printAnswer(reader, [{ ...request, serializable, readsOneKey }], question, {
-      purpose: 'state',
       part: print,
     });
     if (selection !== undefined) requireDecided(selection);

@@ -27,7 +27,6 @@ export function levelPrinter(
 ): AnswerPrinter<readonly LevelEntry[], LevelSummary> {
   let isFirst = true;
   return {
-    purpose: 'state',
     part(entries) {
       const heading = isFirst && entries.length > 0 ? [HEADING] : [];
       isFirst = false;

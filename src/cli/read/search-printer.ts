@@ -18,7 +18,6 @@ interface Layout {
 
 /** Prints the answer of `grep`. */
 export class SearchPrinter implements AnswerPrinter<readonly SearchMatch[], SearchSummary> {
-  readonly purpose = 'search';
   /**
    * Counts the values whose contents could not be searched: hidden Secrets, and encrypted values.
    * The caller raises these counts, and `end` reports them.

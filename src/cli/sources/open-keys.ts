@@ -3,8 +3,9 @@
  * the backups of the user's context; run the command's work; print what the answer may lack; choose
  * the exit code; and close the sources.
  */
-import { errorMessage } from '../../base/errors.js';
+
 import { shellWord } from '../../base/shell-word.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { diagnosesOf } from '../../client/errors.js';
 import type { DecryptionKeys } from '../../tools/encryption/encryption-keys.js';
 import { type Question, type ReadResult, read } from '../../tools/read/read.js';
@@ -19,10 +20,10 @@ import {
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import { addKeysOfSource, decodeOptions } from '../decoding/decode-flags.js';
 import type { Session } from '../frame/connection/session.js';
+import { failAfterShortfalls } from '../frame/program/failure-report.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
 import { type Progress, progressDisplay, withProgress } from '../reading.js';
-import { printShortfalls, type ReadPurpose, requireComplete } from './completeness-report.js';
 import { decryptionKeysOf } from './key-flags.js';
 
 /**
@@ -41,8 +42,6 @@ export type SourcesOf<Requests> = { readonly [At in keyof Requests]: KeySource }
 
 /** How a command shows the answer to its question. */
 export interface AnswerPrinter<Part, Summary> {
-  /** Chooses the exit code of an incomplete answer. */
-  readonly purpose: ReadPurpose;
   part(part: Part): Promise<void>;
   /** Is called after the last part, and before the shortfalls are printed. */
   end?(result: ReadResult<Summary>): Promise<void>;
@@ -61,7 +60,6 @@ export interface Reader {
 interface ReadSettings {
   /** The only keys that are read. */
   readonly scope: SourceRange;
-  readonly purpose: ReadPurpose;
   /** Default: shows a progress line, except with `-w json`. */
   readonly onProgress?: Progress | undefined;
 }
@@ -76,8 +74,7 @@ export function printAnswer<Part, Summary>(
   question: Question<Part, Summary>,
   printer: AnswerPrinter<Part, Summary>,
 ): Promise<Summary> {
-  const settings = { scope: question.scope, purpose: printer.purpose };
-  return withSources(reader, requests, settings, async (sources) => {
+  return withSources(reader, requests, { scope: question.scope }, async (sources) => {
     const reading = read(sources, question);
     for await (const part of reading) await printer.part(part);
     const result = await reading.result();
@@ -106,7 +103,7 @@ export function withOpenKeys<const Requests extends KeysRequests>(
 async function withSources<const Requests extends KeysRequests, Summary>(
   reader: Reader,
   requests: Requests,
-  { scope, purpose, onProgress }: ReadSettings,
+  { scope, onProgress }: ReadSettings,
   work: (sources: SourcesOf<Requests>) => Promise<ReadResult<Summary>>,
 ): Promise<Summary> {
   const { terminal, format } = reader;
@@ -120,15 +117,10 @@ async function withSources<const Requests extends KeysRequests, Summary>(
         keys.push(await source.keys({ scope, onProgress: onProgress ?? showLine }));
       }
       const { summary, completeness } = await work(keys as SourcesOf<Requests>).catch(
-        (error: unknown) => {
-          // Damage may explain the error: an object may not be found because its backup is
-          // unreadable.
-          printShortfalls(Completeness.soFar(...keys), purpose, terminal, errorMessage(error));
-          throw error;
-        },
+        (error: unknown) =>
+          failAfterShortfalls(error, Completeness.soFar(...keys).shortfalls, terminal),
       );
-      printShortfalls(completeness, purpose, terminal);
-      requireComplete(completeness, purpose);
+      requireNoShortfall(completeness.shortfalls);
       return summary;
     });
   } catch (error) {

@@ -2,12 +2,13 @@ import { offerNativeCrc32c } from '../../base/crc32c.js';
 import type { FlagValues } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import type { ClusterState } from '../../tools/read/cluster-state/cluster-state.js';
 import { StoredState } from '../../tools/read/cluster-state/stored-state.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import { withSource } from '../../tools/sources/open/open-source.js';
+import { failAfterShortfalls } from '../frame/program/failure-report.js';
 import { withProgress } from '../reading.js';
-import { printShortfalls, requireComplete } from './completeness-report.js';
 import { namedSource, noticesOn } from './named-source.js';
 import { connectedRequest, type Reader } from './open-keys.js';
 import { chosenState } from './source-flags.js';
@@ -33,21 +34,15 @@ export async function withStoredState(
     const state = await withProgress(terminal, format, 'reading', (onProgress) =>
       StoredState.open(source, { ...options, onProgress }),
     );
-    const report = async () => {
-      const completeness = await state.completeness();
-      printShortfalls(completeness, 'state', terminal);
-      return completeness;
-    };
+    const shortfalls = async () => (await state.completeness()).shortfalls;
     try {
-      await work(state).catch(async (error: unknown) => {
-        // Damage may explain why a user is not found, or is denied access.
-        await report();
-        throw error;
-      });
+      await work(state).catch(async (error: unknown) =>
+        failAfterShortfalls(error, await shortfalls(), terminal),
+      );
       // The other formats leave out a number that is 0.
       if (format === 'fields' && state.header.clusterId === 0n)
         terminal.error('ClusterID, MemberID and RaftTerm are unknown, and shown as 0.\n');
-      requireComplete(await report(), 'state');
+      requireNoShortfall(await shortfalls());
     } finally {
       await state.close();
     }

@@ -130,7 +130,7 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
     missing: completeness.texts('stale-end', 'unusable-backup', 'missing-in-log', 'stale-database'),
     notices: [
       ...notices,
-      ...completeness.texts('caveat'),
+      ...completeness.texts('unconfirmed'),
       ...(source.chronology?.notes ?? []),
       ...[source.timesFailure, source.originsFailure, decoding.decryption?.firstFailure].filter(
         (text) => text !== undefined,

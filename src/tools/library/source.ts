@@ -71,7 +71,7 @@ export function requireCurrent(
     'unusable-backup',
     'missing-in-log',
     'stale-database',
-    'caveat',
+    'unconfirmed',
   ))
     onNotice?.(line);
   completeness.refuse('stale-end');

@@ -3,7 +3,8 @@
  * `Question` (the files `*-question.ts`), and `read` runs it against open sources. The result
  * always says how complete the answer is, so that no caller can forget to ask.
  */
-import { Completeness, type Shortfall } from '../sources/completeness.js';
+import type { Shortfall } from '../../base/shortfall.js';
+import { Completeness } from '../sources/completeness.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 
 /** Most questions read one source. A comparison may read two. */

@@ -1,6 +1,7 @@
 import type { OperationOptions } from '../../base/operation.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { Shortfall } from '../../base/shortfall.js';
 import type { TimeEvidence } from '../../base/time-span.js';
 import { hashOf } from '../../base/value-hash.js';
 import type { CallOptions } from '../../client/caller.js';
@@ -13,7 +14,6 @@ import type { LiveEntry } from '../files/keys/live-entries.js';
 import type { PastAccess } from '../past/past-access.js';
 import { PastReader } from '../past/past-reader.js';
 import type { CountingSource, RunningSource } from './abilities.js';
-import type { Shortfall } from './completeness.js';
 import { summaryOf } from './entry-summary.js';
 import {
   ALL_KEYS,

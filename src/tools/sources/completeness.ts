@@ -1,39 +1,15 @@
+import {
+  orderedShortfalls,
+  requireNoShortfall,
+  type Shortfall,
+  type ShortfallKind,
+} from '../../base/shortfall.js';
 import { ToolError } from '../../base/tool-error.js';
 
 /*
- * A source does not stop at a damaged file or backup, because during an outage a partial answer is
- * better than none. It must then say what the answer may lack. Each such reason is a `Shortfall`,
- * and all of them together are the `Completeness` of an answer.
- * `cli/sources/completeness-report.ts` prints them, and chooses the exit code.
+ * A source does not stop at a damaged file or backup. It must then say what the answer may lack.
+ * Each such reason is a `Shortfall`, and all of them together are the `Completeness` of an answer.
  */
-
-/** The reasons for which an answer may be incomplete, the gravest first. */
-const SHORTFALL_KINDS = [
-  // A database is read past its damage, and may then lack keys or have outdated ones.
-  'damaged-file',
-  // The newest backups or stored changes cannot be used, so the latest state is an older one.
-  'stale-end',
-  // A backup cannot be used. Changes may be missing, but the states that are read are right.
-  'unusable-backup',
-  // A write-ahead log lacks some changes, or does not show what some of its requests did.
-  'missing-in-log',
-  // A data directory's WAL is missing or cannot be applied, so its database may be out of date.
-  'stale-database',
-  // Something may be missing, but that is unlikely or may be intended. For example, the newest file
-  // of changes is gone, and a user may have removed it on purpose.
-  'caveat',
-  // Some of the revisions that were asked for are compacted, or are in no backup.
-  'lost-changes',
-] as const;
-
-export type ShortfallKind = (typeof SHORTFALL_KINDS)[number];
-
-/** One reason for which an answer may be incomplete or wrong. */
-export interface Shortfall {
-  readonly kind: ShortfallKind;
-  /** One sentence for the user. */
-  readonly text: string;
-}
 
 /** A source that reads on after it has met damage, and remembers what it has skipped. */
 export interface CheckedSource {
@@ -52,9 +28,7 @@ export class Completeness {
   readonly shortfalls: readonly Shortfall[];
 
   constructor(shortfalls: readonly Shortfall[]) {
-    const distinct = new Map(shortfalls.map((each) => [`${each.kind} ${each.text}`, each]));
-    const rank = ({ kind }: Shortfall): number => SHORTFALL_KINDS.indexOf(kind);
-    this.shortfalls = [...distinct.values()].sort((a, b) => rank(a) - rank(b));
+    this.shortfalls = orderedShortfalls(shortfalls);
   }
 
   /**
@@ -79,9 +53,9 @@ export class Completeness {
     return this.shortfalls.flatMap(({ kind, text }) => (kinds.includes(kind) ? text : []));
   }
 
-  /** @throws ToolError with the shortfalls of these kinds, if there are any */
+  /** @throws ShortfallError with the shortfalls of these kinds, if there are any */
   refuse(...kinds: readonly ShortfallKind[]): void {
-    if (this.has(...kinds)) throw new ToolError('failed', this.texts(...kinds).join('\n'));
+    requireNoShortfall(this.shortfalls.filter(({ kind }) => kinds.includes(kind)));
   }
 }
 

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { EMPTY_BYTES, keyBytes } from '../../base/bytes.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { boundsOf, isWithin, type RangeBounds } from '../../base/range-bounds.js';
+import type { Shortfall } from '../../base/shortfall.js';
 import type { TimeEvidence } from '../../base/time-span.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import { Lease } from '../../protocol/proto/gen/leasepb/lease.js';
@@ -21,7 +22,7 @@ import { type KeyRow, keyRowOf } from '../files/keys/key-row.js';
 import { KeyRowIndex } from '../files/keys/key-row-index.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
 import type { UnsortedSource } from './abilities.js';
-import { damageShortfall, type Shortfall } from './completeness.js';
+import { damageShortfall } from './completeness.js';
 import { ReadableDatabase } from './readable-database.js';
 import {
   ALL_KEYS,

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { errorMessage, isError } from '../../base/errors.js';
 import { isSystemError } from '../../base/platform/errno.js';
 import { boundsOf, isOneKey, overlap, type RangeBounds } from '../../base/range-bounds.js';
+import type { Shortfall } from '../../base/shortfall.js';
 import type { TimeEvidence } from '../../base/time-span.js';
 import { ToolError } from '../../base/tool-error.js';
 import { etcdError } from '../../protocol/proto/errors.js';
@@ -12,7 +13,6 @@ import { isMemberFileError } from '../files/members/member-file-error.js';
 import { MemberLog } from '../replay/outcomes/member-log.js';
 import { writeHistory } from '../replay/state/replayed-file.js';
 import type { LoggedSource, UnsortedSource } from './abilities.js';
-import type { Shortfall } from './completeness.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
 import { type Uncertainty, writeLoggedRows } from './logged-rows.js';
 import { loggedTimes } from './logged-times.js';
@@ -127,9 +127,9 @@ export class LogSource implements LoggedSource, UnsortedSource {
 
   shortfalls(): Shortfall[] {
     const found = this.database?.shortfalls() ?? [];
-    const kind = this.#isSupplement ? 'caveat' : 'missing-in-log';
+    const kind = this.#isSupplement ? 'unconfirmed' : 'missing-in-log';
     for (const text of this.#missing) found.push({ kind, text });
-    if (this.#caveat !== undefined) found.push({ kind: 'caveat', text: this.#caveat });
+    if (this.#caveat !== undefined) found.push({ kind: 'unconfirmed', text: this.#caveat });
     return found;
   }
 

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { isErrno } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import type { Shortfall } from '../../base/shortfall.js';
 import { findLog, type LogFiles, NoLogError } from '../../storage/offline/find-log.js';
 import {
   DatabaseNotFoundError,
@@ -9,7 +10,6 @@ import {
 } from '../files/database/database.js';
 import { type Lag, lagText, lastingLagOf } from '../replay/examination/database-lag.js';
 import { writeCaughtUp } from '../replay/examination/later-changes.js';
-import type { Shortfall } from './completeness.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
 import { LogSource } from './log-source.js';
 import { recordedTimes } from './recorded-times.js';
@@ -121,7 +121,7 @@ export async function lagShortfall(
   const text = lagText(lag, { path, name, walDirectory, readsWal: true });
   // Whoever names the file has chosen the database as it is.
   const isFile = (await fs.stat(path))?.isDirectory !== true;
-  return { kind: isFile ? 'caveat' : 'stale-database', text };
+  return { kind: isFile ? 'unconfirmed' : 'stale-database', text };
 }
 
 /** Returns the log that a path is or contains; undefined if there is none that can be read. */

@@ -76,9 +76,8 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
     work: (sources: SourcesOf<Requests>, session: Session) => Promise<void>,
     onProgress?: Progress,
   ): Promise<void> {
-    const purpose = this.#writes ? 'write' : 'state';
     return this.withSession((session) =>
-      withOpenKeys(this.readerOf(session), requests, { scope, purpose, onProgress }, (keys) =>
+      withOpenKeys(this.readerOf(session), requests, { scope, onProgress }, (keys) =>
         work(keys, session),
       ),
     );

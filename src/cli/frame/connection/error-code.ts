@@ -1,4 +1,5 @@
 import { errorMessage, isError } from '../../../base/errors.js';
+import { shortfallsOf } from '../../../base/shortfall.js';
 import { diagnosesOf } from '../../../client/errors.js';
 import { etcdErrorByMessage, GrpcCode, RpcError } from '../../../protocol/proto/errors.js';
 import { CommandFailure, ExitCode, toolFailure } from '../../exit.js';
@@ -6,10 +7,12 @@ import { CommandFailure, ExitCode, toolFailure } from '../../exit.js';
 /*
  * etcd's exit codes do not tell an unreachable cluster from a wrong password, but a script should
  * retry only the first. With JSON output, such a failure therefore ends with a line of JSON on
- * stderr. Scripts rely on its codes, which docs/reference/command-line.md lists.
+ * stderr. So does an incomplete result, with its shortfalls. Scripts rely on the codes, which
+ * docs/reference/command-line.md lists.
  */
 
 type ErrorCode =
+  | 'incomplete'
   | 'unreachable'
   | 'unavailable'
   | 'tls_failed'
@@ -24,14 +27,18 @@ const LOGIN_ERRORS: readonly string[] = [
   'NoPasswordUser',
 ];
 
-/** Adds the line to a failure to access a cluster. Other errors are returned unchanged. */
+/** Adds the line to a failure that has one of the codes. Other errors are returned unchanged. */
 export function withErrorCode(thrown: unknown): unknown {
   const error = toolFailure(thrown);
-  const code = codeOf(error);
+  const listed = shortfallsOf(error).map(({ kind, text }) => ({ kind, message: text }));
+  const shortfalls = listed.length > 0 ? listed : undefined;
+  const code: ErrorCode | undefined = shortfalls ? 'incomplete' : codeOf(error);
   if (code === undefined) return thrown;
   const known = error instanceof CommandFailure ? error : undefined;
   const [message, cause] = [errorMessage(error), known?.cause ?? error];
-  const line = JSON.stringify({ error: { code, message: message || errorMessage(cause) } });
+  const line = JSON.stringify({
+    error: { code, message: message || errorMessage(cause), shortfalls },
+  });
   const hint = known?.hint === undefined ? line : `${known.hint}\n${line}`;
   return new CommandFailure(known?.exitCode ?? ExitCode.Error, message, { cause, hint });
 }

@@ -1,5 +1,6 @@
 import { errorMessage, isError } from '../../../base/errors.js';
 import { withSourcePositions } from '../../../base/platform/process/source-positions.js';
+import { type Shortfall, shortfallsOf } from '../../../base/shortfall.js';
 import { printableMessage } from '../../../base/shown-key.js';
 import { CommandFailure, ExitCode, toolFailure } from '../../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -18,6 +19,7 @@ export function reportFailure(
 ): number {
   const error = toolFailure(thrown);
   const message = printableMessage(errorMessage(error));
+  printShortfalls(shortfallsOf(error), errorMessage(error), terminal);
   if (message !== '') terminal.error(`${prefix}${message}\n`);
   if (error instanceof CommandFailure) {
     if (error.hint !== undefined) terminal.error(`${printableMessage(error.hint)}\n`);
@@ -26,6 +28,32 @@ export function reportFailure(
   }
   if (debug && isError(error)) terminal.error(stackTrace(error));
   return ExitCode.Error;
+}
+
+/**
+ * Ends a command with an error that some shortfalls may explain: an object may not be found because
+ * its backup is unreadable. They are printed before the error.
+ */
+export function failAfterShortfalls(
+  error: unknown,
+  shortfalls: readonly Shortfall[],
+  terminal: Terminal,
+): never {
+  printShortfalls(shortfalls, errorMessage(error), terminal);
+  throw error;
+}
+
+/**
+ * Is not exported, so that a command cannot print a shortfall and then succeed.
+ * @param message the error that follows; a shortfall that it contains is not printed again
+ */
+function printShortfalls(
+  shortfalls: readonly Shortfall[],
+  message: string,
+  terminal: Terminal,
+): void {
+  for (const { text } of shortfalls)
+    if (!message.includes(text)) terminal.error(`${printableMessage(text)}\n`);
 }
 
 function stackTrace({ stack }: Error): string {

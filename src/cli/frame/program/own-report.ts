@@ -35,7 +35,8 @@ export async function reportOwn(
   if (thrown instanceof UnknownCommandError || thrown instanceof ParseError) {
     const { wrongLineReport } = await import('../guess/advice.js');
     terminal.error(asTypedAt(terminal, await wrongLineReport(thrown, failedLine())));
-    return ExitCode.Error;
+    // cobra's code 1 would be an answer of many commands, such as "different" or "no match".
+    return ExitCode.BadArguments;
   }
   const error = toolFailure(thrown);
   const exitCode = reportFailure(error, terminal, wantsDebug(argv));

@@ -6,7 +6,7 @@ import type { BackupTarget } from '../stores/backup-location.js';
 import { latestTimelineOf } from '../timelines.js';
 
 export interface StoreShortfall {
-  readonly kind: 'stale-end' | 'unusable-backup' | 'caveat';
+  readonly kind: 'stale-end' | 'unusable-backup' | 'unconfirmed';
   readonly text: string;
 }
 
@@ -47,7 +47,7 @@ export function storeShortfalls(
   const { clusterId } = last.manifest;
   if (!latestTimelineOf(inventory?.timelines ?? [], clusterId)?.chains.includes(last)) return found;
   const lostEnd = inventory && readsEnd ? lostEndWarning(inventory) : undefined;
-  if (lostEnd !== undefined) found.push({ kind: 'caveat', text: lostEnd });
+  if (lostEnd !== undefined) found.push({ kind: 'unconfirmed', text: lostEnd });
   const orphan = inventory && laterOrphan(inventory, last);
   const isNamedAbove = targets.some(({ name }) => name === orphan?.backup);
   if (orphan !== undefined && !isNamedAbove && readsEnd && timeMillis === Infinity) {

@@ -1,5 +1,6 @@
 import type { CleanupStack } from '../../../base/cleanup-stack.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { committedIndex } from '../../../member/replay/outcomes/log-outcomes.js';
 import { factsOf, type StoredFacts } from '../../../member/replay/outcomes/stored-facts.js';
@@ -8,7 +9,6 @@ import { filesFrom } from '../../../storage/offline/wal-tail.js';
 import { lastingLagOf } from '../../replay/examination/database-lag.js';
 import { memberFiles } from '../../replay/examination/member-files.js';
 import { MemberLog } from '../../replay/outcomes/member-log.js';
-import type { Shortfall } from '../../sources/completeness.js';
 import { databaseIn, lagShortfall, logAt } from '../../sources/open-files.js';
 import { ReadableDatabase } from '../../sources/readable-database.js';
 
@@ -88,7 +88,7 @@ async function openWal(
   if (listed.length > 0 && identity.memberId !== 0n && !listed.includes(identity.memberId)) {
     const text =
       'the database does not list the member that wrote the WAL. Unless that member was just joining, the database belongs to another cluster.';
-    report({ kind: 'caveat', text });
+    report({ kind: 'unconfirmed', text });
   }
   return { files, log, committed: await committedIndex(log.reader, facts) };
 }

@@ -34,7 +34,7 @@ export async function storedMembers(
     if (!agreesWithRaft(cluster.members(), await raftMembers(files))) {
       const text =
         'this list is from a database of etcd 3.4 or 3.5, which may keep former members and miss promotions. Only the .snap files and the WAL could confirm it.';
-      report({ kind: 'caveat', text });
+      report({ kind: 'unconfirmed', text });
     }
   }
   if (wal !== undefined) {
@@ -86,6 +86,6 @@ function apply(cluster: Cluster, entry: LogEntry, { facts, report }: StateFiles)
   const refusal = applyMemberEntry(cluster, entry, facts);
   if (refusal?.reason === 'TooManyLearners' && entry.index > (facts?.appliedIndex ?? 0)) {
     const text = `entry ${entry.index} adds another learner. It is left out, which is wrong if --max-learners allowed it.`;
-    report({ kind: 'caveat', text });
+    report({ kind: 'unconfirmed', text });
   }
 }

@@ -1,13 +1,14 @@
 import { keyBytes } from '../../../base/bytes.js';
 import { CleanupStack } from '../../../base/cleanup-stack.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { wireMember } from '../../../member/membership/member.js';
 import { changesAlarms } from '../../../member/replay/outcomes/log-survey.js';
 import { type LoggedRequest, operationOf } from '../../../member/replay/outcomes/logged-request.js';
 import { AlarmType, type ResponseHeader } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { uncommittedWarning } from '../../replay/examination/later-changes.js';
-import { Completeness, damageShortfall, type Shortfall } from '../../sources/completeness.js';
+import { Completeness, damageShortfall } from '../../sources/completeness.js';
 import type { Source } from '../../sources/open/open-source.js';
 import type { ClusterState, LeaseTimes } from './cluster-state.js';
 import { type LatestState, latestState } from './latest-state.js';
@@ -112,7 +113,7 @@ export class StoredState implements ClusterState {
     if (grantedTTL < DEFAULT_MINIMUM_TTL_SECONDS && !this.#files.facts?.leases.has(ID)) {
       const text =
         'this is the TTL that was requested. The member may have raised it to 1.5 times its --election-timeout.';
-      this.#files.report({ kind: 'caveat', text });
+      this.#files.report({ kind: 'unconfirmed', text });
     }
     if (withKeys) this.#read.add('keys');
     const keys = withKeys ? [...(await this.#latest.keysOfLease(ID))].sort() : [];
@@ -155,7 +156,7 @@ export class StoredState implements ClusterState {
     const found = [
       ...(database?.damage ?? []).map(damageShortfall),
       ...this.#shortfalls,
-      ...caveats.flatMap((text): Shortfall[] => (text ? [{ kind: 'caveat', text }] : [])),
+      ...caveats.flatMap((text): Shortfall[] => (text ? [{ kind: 'unconfirmed', text }] : [])),
     ];
     return new Completeness(
       found.map((each) => ({ ...each, text: this.#source.withName(each.text) })),

@@ -1,10 +1,10 @@
 import { boundsOf } from '../../../base/range-bounds.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import type { TimeEvidence } from '../../../base/time-span.js';
 import { hashOf } from '../../../base/value-hash.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { ChainReader } from '../../backup/reading/chain-reader.js';
 import type { LiveEntry } from '../../files/keys/live-entries.js';
-import type { Shortfall } from '../completeness.js';
 import { summaryOf } from '../entry-summary.js';
 import {
   type ChangesRequest,

@@ -1,8 +1,8 @@
 import type { Join } from '../../../base/history-match.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import type { TimeEvidence } from '../../../base/time-span.js';
 import type { ChainReader } from '../../backup/reading/chain-reader.js';
 import { hasLog } from '../abilities.js';
-import type { Shortfall } from '../completeness.js';
 import type { Lineage } from '../lineage.js';
 import type { KeySource, RevisionSpan, TimesRequest } from '../source.js';
 

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, keyText } from '../../../base/bytes.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import { isVague, type TimeEvidence } from '../../../base/time-span.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { CompactedError } from '../../../client/errors.js';
@@ -6,7 +7,7 @@ import { etcdError, isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { LiveEntry } from '../../files/keys/live-entries.js';
 import { type CurrentTimeline, isUncertainAt, type JoinedSource, originsOf } from '../abilities.js';
-import { Completeness, type Shortfall } from '../completeness.js';
+import { Completeness } from '../completeness.js';
 import {
   clipped,
   GapError,
@@ -92,7 +93,7 @@ export class JoinedHistory implements JoinedSource {
     const isBeforeGap = revisions.gaps?.some(({ from }) => from === end + 1);
     return source.shortfalls().flatMap((each): Shortfall[] => {
       if (each.kind !== 'stale-database') return [each];
-      return isBeforeGap ? [{ ...each, kind: 'caveat' }] : [];
+      return isBeforeGap ? [{ ...each, kind: 'unconfirmed' }] : [];
     });
   }
 
@@ -455,7 +456,7 @@ export class JoinedHistory implements JoinedSource {
       for await (const changes of log.source.changes(request)) count += changes.length;
       const found = await keyAt(backup.source, key, backup.last);
       const logged = Completeness.soFar(log.source);
-      const mayHaveExpired = Boolean(found?.lease) && logged.has('caveat');
+      const mayHaveExpired = Boolean(found?.lease) && logged.has('unconfirmed');
       if (count === 0 && !logged.has('missing-in-log') && !mayHaveExpired) return found;
     }
     throw new UnknownValueError(log.source, key, revision);

@@ -1,5 +1,6 @@
 import type { Join } from '../../../base/history-match.js';
 import { shellWord } from '../../../base/shell-word.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import { EXACT_MILLIS, type TimeEvidence } from '../../../base/time-span.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type {
@@ -7,7 +8,6 @@ import type {
   StoreReader,
   TimelineOutline,
 } from '../../backup/reading/store-reader.js';
-import type { Shortfall } from '../completeness.js';
 import type { Restore } from '../lineage.js';
 import type { TimesRequest } from '../source.js';
 import { Chronology } from '../time/chronology.js';

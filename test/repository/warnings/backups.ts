@@ -1,0 +1,2 @@
+/** See `../warnings.test.ts`. */
+export const BACKUP_WARNINGS: Record<string, string[]> = {};

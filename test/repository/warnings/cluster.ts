@@ -1,0 +1,2 @@
+/** See `../warnings.test.ts`. */
+export const CLUSTER_WARNINGS: Record<string, string[]> = {};

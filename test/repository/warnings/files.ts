@@ -1,0 +1,2 @@
+/** See `../warnings.test.ts`. */
+export const FILE_WARNINGS: Record<string, string[]> = {};
