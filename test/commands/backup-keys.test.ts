@@ -54,7 +54,7 @@ it.each(['recipient', 'passphrase'] as const)(
     const revision = await fill(1);
     await followers.wait();
     expect([extended(), (await restored(store, team.read)).revision]).toEqual([first, revision]);
-    expect(await runCommand(BackupVerify, [store, team.read, '--window=1m'])).toMatchObject({
+    expect(await runCommand(BackupVerify, [store, team.read, '--window=1min'])).toMatchObject({
       exitCode: 0,
       stderr: `Warning: the backup ${foreign.name} is for another key, and is not checked\n`,
     });
@@ -89,7 +89,7 @@ it('after a change of keys, list names both, and --identity takes both', async (
   const got = await runCommand(Get, ['/1', `--from=${store}`, ...both], { program: 'etcdkit' });
   expect(got.stdout, got.stderr).toBe('/1\nvalue\n');
   const verify = async (...flags: string[]) =>
-    (await runCommand(BackupVerify, [store, '--window=3m', ...flags])).exitCode;
+    (await runCommand(BackupVerify, [store, '--window=3min', ...flags])).exitCode;
   expect([await verify(keys[1].read), await verify(...both)]).toEqual([3, 0]);
   const drill = await runCommand(BackupVerify, [store, keys[0].read]);
   expect(drill.stdout).toContain(`it needs the key ${parts[1].key}`);

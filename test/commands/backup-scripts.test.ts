@@ -42,22 +42,6 @@ async function storeOfAges(...ages: number[]): Promise<string> {
   return path;
 }
 
-it('--keep-within 6m removes no backups of the last months, and its advice works', async () => {
-  const store = await storeOfAges(40, 20, 1, 0);
-  const { stdout, stderr } = await run(BackupPrune, store, '--keep-within=6m');
-  expect(stdout).toContain('4 kept, 0 removed');
-  const [, minutes, months] = /write (\S+) or (\S+)/.exec(stderr) ?? [];
-  for (const [period, left] of [
-    [months, 4],
-    [minutes, 2],
-  ] as const) {
-    expect(await run(BackupPrune, `--from=${store}`, `--keep-within=${period}`, '-q')).toEqual(
-      SILENT,
-    );
-    expect(await namesIn(store)).toHaveLength(left);
-  }
-});
-
 it('a tagged backup is listed, restored, and kept until a prune names its tag', async () => {
   const { store, member, early } = await twoBackups('--tag=pre-upgrade');
   const last = await member.backUp('--keep-last=1');
@@ -160,6 +144,8 @@ describe('a location with a colon', () => {
       'sftp:me@nas:/srv': 'backups/ me@nas:/srv/\n',
       'me@[::1]:x': "backups/ 'me@[::1]:x/'\n",
       'nas.invalid:~/etcd/': 'backups/ nas.invalid:etcd/\n',
+      'nas:etcd': 'backups/ nas:etcd/\n',
+      'nas:2379': './nas:2379\n',
       'nas:': 'backups/ nas:./\n',
       's3:bucket': 's3://bucket\n',
       's3:/bucket/etcd': 's3://bucket/etcd\n',
@@ -175,16 +161,9 @@ describe('a location with a colon', () => {
     expect(await readdir('.')).toEqual([]);
   });
 
-  it('stays a path if it exists, or has another form', async () => {
+  it('stays a path if it has another form', async () => {
     const backUpTo = await inEmptyDirectory();
-    await mkdir('me@nas:old');
-    for (const to of ['me@nas:old', 'backups:new']) {
-      expect(await backUpTo(to)).toEqual({
-        ...SILENT,
-        stderr: expect.stringContaining('this machine'),
-      });
-    }
-    for (const to of ['./s3:bucket', 'etcd-12:30', 'etcd@2026-01-31T12:00', 'backups:new']) {
+    for (const to of ['./s3:bucket', 'etcd-12:30', 'etcd@2026-01-31T12:00', 'old/backups:new']) {
       expect(await backUpTo(to)).toEqual(SILENT);
     }
   });

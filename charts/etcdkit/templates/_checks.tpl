@@ -13,6 +13,10 @@
 {{- fail (printf "%s is a path in none of extraVolumeMounts" $value) }}
 {{- end }}
 {{- end }}
+{{- /* The server refuses it too, but only after a member has been restarted with it. */}}
+{{- if regexMatch "[0-9]m:" (.Values.backup.keep | default "") }}
+{{- fail (printf "backup.keep=%s could mean months or minutes: write mo or min for m" .Values.backup.keep) }}
+{{- end }}
 {{- /* Beside other members, one that lost its volume would restore a second cluster. */}}
 {{- if and .Values.restore.from (gt (int .Values.replicas) 1) }}
 {{- fail "restore.from needs replicas=1. When that member is ready, upgrade with --set restore.from=,replicas=3, and the others join it" }}

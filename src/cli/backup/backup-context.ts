@@ -1,8 +1,10 @@
 import { existsSync } from 'node:fs';
 import type { Flags } from '../../base/flags/declaration.js';
+import { ToolError } from '../../base/tool-error.js';
 import { KUBEADM_MANIFESTS } from '../../tools/pods/node-layout.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
 import { isBackupName } from '../../tools/stores/file-names.js';
+import { isAmongStores, splitBackupName } from '../../tools/stores/locations.js';
 import { badArguments } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 import type { Context } from '../frame/connection/contexts-file.js';
@@ -46,6 +48,21 @@ export function onlyStoreOf(context: Context, flag: string): string {
     `the context has ${others.length + 1} backup stores: choose one with ${flag}`,
     { hint },
   );
+}
+
+/** Whether a context is read-only and names a store, whose backups must then not be removed. */
+export async function protectsStore(context: Context, location: string): Promise<boolean> {
+  if (context['read-only'] !== true) return false;
+  const store = (await splitBackupName(location))?.store ?? location;
+  return isAmongStores(store, storesOf(context));
+}
+
+const READ_ONLY_HINT =
+  'To remove backups, use a context that may write, or name the store without a context.';
+
+export function readOnlyRefusal(): ToolError {
+  const message = 'the context is read-only, so no backup is removed through it';
+  return new ToolError('failed', message, { hint: READ_ONLY_HINT });
 }
 
 /** Returns the context's key files as the values of `--identity` and `--passphrase-file`. */

@@ -1,7 +1,12 @@
 import { offerNativeCrc32c } from '../../base/crc32c.js';
 import { valueFlag } from '../../base/flags/declaration.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
-import { contextOf, onlyStoreOf } from '../../cli/backup/backup-context.js';
+import {
+  contextOf,
+  onlyStoreOf,
+  protectsStore,
+  readOnlyRefusal,
+} from '../../cli/backup/backup-context.js';
 import { destinationOf } from '../../cli/backup/backup-destination.js';
 import { backupFailure } from '../../cli/backup/backup-failure.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
@@ -60,7 +65,7 @@ const FLAGS = {
 export default class BackupFollow extends ClientCommand<typeof FLAGS> {
   static override summary = 'Runs a continuous backup for point-in-time recovery';
   static override description =
-    'Watches the cluster and writes every change to incremental backups on top of the last full backup, until it is stopped. Use "backup restore --time" or "--rev" for point-in-time recovery. --keep-within sets the retention period.\n\nTakes a full backup daily, and also when none exists or it is lost, when users, roles or members change, when a compaction or a long pause has left a gap, and when the incremental backups outgrow the last full one. The files of --include and --include-control-plane are stored with each full backup, and again when one changes.\n\nRetries when the cluster or the backup storage fails, and exits with an error after --give-up-after. On SIGTERM it flushes the changes it has received, for at most 25 seconds.';
+    'Watches the cluster and writes every change to incremental backups on top of the last full backup, until it is stopped. Use "backup restore --time" or "--rev" for point-in-time recovery. --keep-within sets the retention period.\n\nTakes a full backup daily, and also when none exists or it is lost, when users, roles or members change, when a compaction or a long pause has left a gap, and when the incremental backups outgrow the last full one. The files of --include and --include-control-plane are stored with each full backup, and again when one changes.\n\nRetries when the cluster or the backup storage fails, and exits with an error after --give-up-after. On SIGTERM it stores all that the cluster has committed until then. If that takes more than 25 seconds, or the cluster does not answer, it exits with 7.';
   static override knownAs = ['backup watch|stream|continuous [DIR] => --to DIR'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'backup follow --to <directory or bucket URL>';
@@ -84,6 +89,8 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     if (flags['give-up-after'] < 0) throw badArguments('--give-up-after must not be negative');
     this.requireFormat();
     const retention = retentionOf(flags);
+    if (retention !== undefined && (await protectsStore(context, flags.to)))
+      throw readOnlyRefusal();
     offerNativeCrc32c(loadNativeCrc32c);
     await this.invocation.tuneForLongRun?.();
     await this.withSession((session) =>

@@ -1,5 +1,10 @@
 import { boolFlag, type ValueType, valueFlag } from '../../base/flags/declaration.js';
-import { contextOf, withContext } from '../../cli/backup/backup-context.js';
+import {
+  contextOf,
+  protectsStore,
+  readOnlyRefusal,
+  withContext,
+} from '../../cli/backup/backup-context.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import {
   QUIET_FLAG,
@@ -74,6 +79,10 @@ export default class BackupPrune extends OfflineCommand<typeof FLAGS> {
     const retention = retentionOf(flags);
     const onWarning = warningsTo(this.terminal);
     const isDryRun = flags['dry-run'];
+    // This command contacts no cluster, so --context can only be meant for the store.
+    const isNamedReadOnly = input.given.has('context') && context['read-only'] === true;
+    if (!isDryRun && (isNamedReadOnly || (await protectsStore(context, location))))
+      throw readOnlyRefusal();
     const print = async (json: object, text: string): Promise<void> => {
       if (isJson) await this.write(`${JSON.stringify(json)}\n`);
       else if (isDryRun || !flags.quiet) await this.write(`${text}\n`);

@@ -3,7 +3,13 @@ import { errorMessage } from '../../base/errors.js';
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import { Schedule } from '../../base/platform/time/schedule.js';
-import { contextOf, onlyStoreOf } from '../../cli/backup/backup-context.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
+import {
+  contextOf,
+  onlyStoreOf,
+  protectsStore,
+  readOnlyRefusal,
+} from '../../cli/backup/backup-context.js';
 import { destinationOf } from '../../cli/backup/backup-destination.js';
 import { failBackup } from '../../cli/backup/backup-failure.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
@@ -108,24 +114,33 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     const schedule = scheduleOf(flags.schedule);
     const tags = validTags(flags.tag);
     checkCombinations(flags, retention !== undefined);
+    // A service that does not start is noticed. A job of cron may not be, so it makes its backup.
+    const isProtected = retention !== undefined && (await protectsStore(context, flags.to));
+    if (isProtected && schedule !== undefined) throw readOnlyRefusal();
     offerNativeCrc32c(loadNativeCrc32c);
     const { terminal } = this;
     const options: Omit<BackupRequest, 'origin'> = {
       destination: destinationOf(flags, context, terminal),
       compression: compressionOf(flags.compression),
-      retention,
+      retention: isProtected ? undefined : retention,
       tags,
       metricsFile: flags['metrics-file'],
       environment: terminal.environment,
       abortable: undoneBySignals,
       ...backupPrinter(terminal, format === 'json', flags.quiet),
     };
+    const backUpOnce = async (origin: BackupRequest['origin']): Promise<void> => {
+      await backUp({ ...options, origin }).catch(failBackup);
+      if (!isProtected) return;
+      const { message: text, hint } = readOnlyRefusal();
+      const verdict = 'the backup is saved, but the --keep flags are not applied';
+      requireNoShortfall([{ kind: 'left-out', text, hint }], verdict);
+    };
     if (flags.from !== '') {
       const takenAt = momentOf(flags['taken-at'], '--taken-at')?.millis;
       const onProgress = progressDisplay(terminal, format);
       const origin = new SnapshotInput(flags.from, takenAt, { onProgress });
-      await backUp({ ...options, origin }).catch(failBackup);
-      return;
+      return backUpOnce(origin);
     }
     await this.withSession(async (session) => {
       const origin = { open: () => chooseSource(session), close: () => session.close() };
@@ -135,7 +150,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
           withProgress: (work) => withProgress(terminal, format, 'fetching snapshot', work),
         }).catch(failBackup);
       } else if (schedule === undefined) {
-        await backUp({ ...options, origin }).catch(failBackup);
+        await backUpOnce(origin);
       } else {
         const onFailure = (error: unknown, retryMillis?: number): void =>
           terminal.error(retryText(error, retryMillis));

@@ -1,4 +1,5 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { shellWord } from '../../base/shell-word.js';
 import { shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { shownLocation } from '../../base/url-secrets.js';
@@ -15,29 +16,34 @@ const REMOTE_SPELLINGS: readonly RegExp[] = [
   /^(?:s3|gs|az|azure|b2|swift|sftp|rest|rclone):/i,
   new RegExp(String.raw`^[\w.@-]+@(?:[a-z][\w.-]*|${ADDRESS}):`, 'i'),
   new RegExp(String.raw`^(?:(?:[\w-]+\.)+[a-z]{2,}|localhost|${ADDRESS}):`, 'i'),
-  // `nas:/dir`, `nas:~/dir`, `nas::module` and `nas:`. A single letter is a drive of Windows.
-  /^[a-z][\w.-]+:(?:[/~:]|$)/i,
+  // `nas:dir`, `nas:/dir` and `nas:`. A single letter is a drive of Windows, and a colon between
+  // two pairs of digits belongs to a time of day, as in `etcd-12:30`.
+  /^[a-z][\w.-]+(?!(?<=\d\d):\d\d(?!\d)):/i,
 ];
-/** `nas:etcd` may name a host, but `backups:old` has the same form. */
-const MAYBE_REMOTE = /^[a-z][\w.-]+:[a-z]/i;
+
+export function looksRemote(path: string): boolean {
+  return REMOTE_SPELLINGS.some((spelling) => spelling.test(path));
+}
 
 /**
- * Checks a local path for the look of a remote one. A path that exists is accepted, because earlier
- * releases have written there.
+ * Refuses a path to write to that looks like a remote one. It makes no difference if the path
+ * exists, because a job may have made this mistake every night.
  * @param advice says how to reach the remote place
- * @returns a warning, if the path is accepted but may be a mistake
  * @throws ToolError
  */
-export async function checkLocalPath(path: string, advice: string): Promise<string | undefined> {
-  const isRemote = REMOTE_SPELLINGS.some((spelling) => spelling.test(path));
-  if (!isRemote && !MAYBE_REMOTE.test(path)) return undefined;
+export async function requireLocalPath(
+  path: string,
+  advice = 'Write to a local path, and copy the result.',
+): Promise<void> {
+  if (!looksRemote(path)) return;
+  const shown = shownLocation(path);
   const exists = (await nodeFs.stat(path)) !== undefined;
-  const shown = shownText(shownLocation(path));
-  if (isRemote && !exists) {
-    const message = `${shown} looks like a remote location, but would be a path on this machine`;
-    const hint = `${advice}\nFor a local path with this name, put ./ before it.`;
-    throw new ToolError('invalid-argument', message, { hint });
-  }
-  if (!isRemote && exists) return undefined;
-  return `${shown} is a local path on this machine, not a remote location; if that is meant, put ./ before it`;
+  const message = `${shownText(shown)} looks like a remote location, but ${exists ? 'is' : 'would be'} a path on this machine`;
+  const local = `For the local path with this name, write ${shellWord(`./${shown}`)}`;
+  throw new ToolError('invalid-argument', message, { hint: `${advice}\n${local}` });
+}
+
+export async function checkLocalPath(path: string, advice: string): Promise<string | undefined> {
+  await requireLocalPath(path, advice);
+  return undefined;
 }

@@ -1,6 +1,7 @@
-import { basename, dirname, sep } from 'node:path';
+import { basename, dirname, resolve, sep } from 'node:path';
 import { unescape as percentDecoded } from 'node:querystring';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { realPathOf } from '../../base/platform/files/ownership.js';
 import { isBackupName } from './file-names.js';
 import { isBucket, openStore } from './open-store.js';
 
@@ -40,4 +41,16 @@ export async function splitBackupName(
     ? (await (await openStore(location)).list()).length > 0
     : (await nodeFs.stat(location)) !== undefined;
   return exists ? undefined : { store: place.parent, name: place.file };
+}
+
+/** Whether a location is one of some stores, however each is spelled. */
+export async function isAmongStores(location: string, stores: readonly string[]): Promise<boolean> {
+  const [place, ...known] = await Promise.all([location, ...stores].map(placeOf));
+  return known.some((each) => each === place);
+}
+
+/** Returns the same text for all spellings of a location that can be examined. */
+async function placeOf(location: string): Promise<string> {
+  if (isBucket(location)) return location.replace(/\/*(\?.*)?$/s, '');
+  return realPathOf(resolve(location)).catch(() => resolve(location));
 }

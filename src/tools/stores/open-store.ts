@@ -9,7 +9,7 @@ import { nodeEnvironment } from '../../base/platform/process/node-environment.js
 import { nodeRandom } from '../../base/platform/random/node-random.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { shownLocation } from '../../base/url-secrets.js';
-import { checkLocalPath } from '../files/remote-spelling.js';
+import { looksRemote, requireLocalPath } from '../files/remote-spelling.js';
 import { AZURE_KIND } from './azure/azure-kind.js';
 import { trustedAuthorities } from './bucket/authorities.js';
 import type { BucketOptions } from './bucket/bucket.js';
@@ -49,14 +49,10 @@ const CLOUDS: readonly Cloud[] = [
 
 /**
  * Returns the store at a location: a directory, or `SCHEME://BUCKET/PREFIX?OPTION=VALUE&...`.
- * @param onWarning is told if a local directory has the look of a remote one
  * @throws StoreLocationError or ToolError if the location is invalid
  * @throws StoreError if there are no credentials
  */
-export async function openStore(
-  location: string,
-  onWarning?: (warning: string) => void,
-): Promise<BackupStore> {
+export async function openStore(location: string, _unused?: unknown): Promise<BackupStore> {
   const cloud = cloudOf(location);
   if (cloud !== undefined) {
     const open = await cloud.load();
@@ -68,9 +64,16 @@ export async function openStore(
     const message = `backups are kept in a directory or at ${known}, not at ${shownLocation(location)}`;
     throw new StoreLocationError(message);
   }
-  const warning = await checkLocalPath(location, remoteAdvice(location));
-  if (warning !== undefined) onWarning?.(warning);
+  // A directory with the look of a remote one can be read if it exists.
+  if (looksRemote(location) && (await nodeFs.stat(location)) === undefined)
+    await requireLocalPath(location, remoteAdvice(location));
   return new DirectoryStore({ fs: nodeFs, clock: nodeClock, random: nodeRandom, path: location });
+}
+
+/** Like {@link openStore}, for a caller that adds or removes backups. */
+export async function openStoreForWriting(location: string): Promise<BackupStore> {
+  if (!isUrl(location)) await requireLocalPath(location, remoteAdvice(location));
+  return openStore(location);
 }
 
 export function isUrl(location: string): boolean {

@@ -34,7 +34,7 @@ const KILL_INTERVAL = SECONDS < 60 ? 2 : 10;
 /** In a thorough run, each backup must begin before the next backup is due. */
 const MAX_DELAY_MILLIS = SECONDS < 60 ? 15_000 : INTERVAL * 1000;
 const SCHEDULE = `*/${INTERVAL} * * * * *`;
-const KEEP = '1m:3';
+const KEEP = '1min:3';
 const POLL_MILLIS = 200;
 
 /** Remembers the time of every backup seen in a store, since retention later deletes most. */

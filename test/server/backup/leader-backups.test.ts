@@ -76,6 +76,9 @@ describe('a server with --backup-to', () => {
   it.each([
     ['--backup-schedule=often', 'the schedule "often" is wrong'],
     ['--backup-keep=1', 'invalid --backup-keep "1"'],
+    ['--backup-keep=1d:7,1m:6', 'write 1d:7,1mo:6 or 1d:7,1min:6'],
+    ['--backup-keep-within=6m', 'write 6mo or 6min'],
+    ['--backup-to=nas:etcd', 'looks like a remote location'],
     ['--backup-to=s3://bucket?x=1', '"x" is not an option'],
     ['--backup-to=user@host:dir', 'looks like a remote location'],
   ])('refuses to start with %s', async (flag, message) => {

@@ -23,17 +23,15 @@ describe('the unit of --keep-within', () => {
       ),
     );
 
-  it.each(['6m', '2m15d', '1d,3m'])(
-    '%s removes nothing beside a backup older than a week',
-    (text) => {
-      expect(removed(text, [430, 480, 497, 499, 500])).toEqual([]);
-      expect(policy('', text).ambiguity).toContain('minutes');
-    },
-  );
+  it.each(['6m', '2m15d', '1d,3m', '2y5m7d3h'])('%s is refused', (text) => {
+    expect(() => policy('', text)).toThrow('could mean months or minutes');
+  });
 
-  it('m still removes younger backups', () => {
-    expect(removed('6m', [493, 499, 500])).toEqual([nameOf(493)]);
-    expect(removed('6m', [492, 499, 500])).toEqual([]);
+  it.each([
+    ['1h30m', 5400],
+    ['2m30s', 150],
+  ])('%s can only mean minutes', (text, seconds) => {
+    expect(parseRetention('', text)?.withinMillis).toBe(1000 * seconds);
   });
 
   it.each([
@@ -47,7 +45,6 @@ describe('the unit of --keep-within', () => {
     // The steps are short enough not to count as jumps of the clock, except for `6min`.
     const dense = text === '6min' ? [470, 475, 480, 485, 499, 500] : days;
     expect(removed(text, dense)).toEqual(dense.slice(0, count).map(nameOf));
-    expect(policy('', text).ambiguity).toBeUndefined();
   });
 });
 

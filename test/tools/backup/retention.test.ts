@@ -40,14 +40,14 @@ describe('expiredBackups', () => {
   it('thins out two years of backups', () => {
     const count = (2 * 365 * DAY) / (10 * MINUTE);
     const catalog = Array.from({ length: count }, (_, at) => entry(START + at * 10 * MINUTE));
-    const names = kept(catalog, '10m:12,1h:24,1d:14,1w:13,1M:24');
+    const names = kept(catalog, '10min:12,1h:24,1d:14,1w:13,1M:24');
     expect(names).toHaveLength(79);
     expect(names.at(-1)).toBe(catalog.at(-1)?.name);
     expect(names[0]).toBe('2026-01-31T23-50-00.000Z');
   });
 
   it('keeps the same backups whether it runs after each backup or once at the end', () => {
-    const text = '10m:3,1h:4,1d:3';
+    const text = '10min:3,1h:4,1d:3';
     const all = Array.from({ length: 1000 }, (_, at) => entry(START + at * 10 * MINUTE));
     let catalog: CatalogEntry[] = [];
     for (const next of all) {

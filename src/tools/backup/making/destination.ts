@@ -1,9 +1,8 @@
-import { resolve } from 'node:path';
-import { realPathOf } from '../../../base/platform/files/ownership.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { DecryptionKeys, EncryptionKeys } from '../../encryption/encryption-keys.js';
-import { isBucket, openStore } from '../../stores/open-store.js';
+import { isAmongStores } from '../../stores/locations.js';
+import { openStoreForWriting } from '../../stores/open-store.js';
 import { type BackupStore, isFileRefusal, StoreError } from '../../stores/store.js';
 import { encryptionKeysFrom } from '../encryption/derived-keys.js';
 import type { Inclusion, InclusionOptions } from '../included/inclusion.js';
@@ -29,7 +28,7 @@ export interface Destination {
 export async function openDestination(options: DestinationOptions): Promise<Destination> {
   const { paths = [], staticPods } = options;
   const given = await options.readKeys();
-  const store = await openStore(options.location, options.onWarning);
+  const store = await openStoreForWriting(options.location);
   const keys = given ?? (await keysOfContext(store, options));
   if (paths.length === 0 && staticPods === undefined) return { store, keys, inclusion: undefined };
   if (keys === undefined) {
@@ -51,8 +50,8 @@ async function keysOfContext(
   { location, contextKeys }: DestinationOptions,
 ): Promise<EncryptionKeys | undefined> {
   if (contextKeys === undefined) return undefined;
-  const [place, ...known] = await Promise.all([location, ...contextKeys.stores].map(placeOf));
-  if (!known.some((each) => each === place) && !(await hasEncryptedFiles(store))) return undefined;
+  const isOwn = await isAmongStores(location, contextKeys.stores);
+  if (!isOwn && !(await hasEncryptedFiles(store))) return undefined;
   const own = await contextKeys.read().catch((cause: unknown) => {
     if (!(cause instanceof StoreError)) throw cause;
     const hint =
@@ -60,12 +59,6 @@ async function keysOfContext(
     throw new ToolError('io', cause.message, { cause, hint });
   });
   return encryptionKeysFrom(own, store);
-}
-
-/** Returns the same text for all spellings of a location that can be examined. */
-async function placeOf(location: string): Promise<string> {
-  if (isBucket(location)) return location.replace(/\/*(\?.*)?$/s, '');
-  return realPathOf(resolve(location)).catch(() => resolve(location));
 }
 
 async function hasEncryptedFiles(store: BackupStore): Promise<boolean> {

@@ -6,7 +6,7 @@ import { nodeEnvironment } from '../../../base/platform/process/node-environment
 import type { Compression } from '../../archives/compression-kind.js';
 import { encryptionKeys } from '../../encryption/encryption-keys.js';
 import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
-import { openStore } from '../../stores/open-store.js';
+import { openStoreForWriting } from '../../stores/open-store.js';
 import { StoreError } from '../../stores/store.js';
 import { doubtText } from '../doubt.js';
 import { lastDrill, type Outcome, OutcomeGauges } from '../metrics/backup-metrics.js';
@@ -63,7 +63,7 @@ export async function checkBackupConfig(config: BackupConfig): Promise<void> {
   parseRetention(config.keep, config.keepWithin, '--backup-keep');
   // Only an invalid location is a configuration error. Missing access keys for a bucket are
   // reported when a backup is due, because a member can serve clients without them.
-  await openStore(config.to).catch((error: unknown) => {
+  await openStoreForWriting(config.to).catch((error: unknown) => {
     if (!(error instanceof StoreError)) throw error;
   });
   // Each backup has a new thread, which would find a pipe empty.
@@ -78,7 +78,7 @@ export async function checkBackupConfig(config: BackupConfig): Promise<void> {
  */
 export async function makeDueBackup({ config, source, due, signal, report }: DueBackup) {
   const { to, keep, keepWithin, recipientsFile, passphraseFile } = config;
-  const store = await openStore(to, (warning) => report({ kind: 'warning', warning }));
+  const store = await openStoreForWriting(to);
   const keys = await encryptionKeys(nodeFs, {
     recipients: [],
     recipientsFile,

@@ -147,7 +147,6 @@ export async function followBackups(job: FollowJob): Promise<void> {
   });
   const run = async (): Promise<void> => {
     await store.prepare();
-    warn(retention?.ambiguity);
     warn(await encryptionWarning(store, keys));
     if (retention !== undefined && retention.withinMillis === undefined) warn(NO_WINDOW_WARNING);
     await follower.run().finally(() => pruning);

@@ -18,7 +18,7 @@ import { keyText, type Manifest, v2Warning } from '../manifest.js';
 import { backupOutcome, type Outcome } from '../metrics/backup-metrics.js';
 import type { Retention } from '../retention/policy.js';
 import { type Pruned, removeExpired } from '../retention/prune.js';
-import { AMBIGUOUS_PERIOD, NO_WINDOW_WARNING } from '../retention/retention.js';
+import { NO_WINDOW_WARNING } from '../retention/retention.js';
 import { type Chain, chainOf } from '../segments/chain.js';
 import { hasTag } from '../tags.js';
 import { changeText, unrecoveredChange } from '../timelines/history-change.js';
@@ -149,13 +149,9 @@ export async function applyRetention(
   latest: Manifest,
 ): Promise<readonly Pruned[]> {
   if (retention === undefined) return [];
-  const { withinMillis, ambiguity } = retention;
-  if (ambiguity !== undefined) onEvent({ kind: 'warning', warning: ambiguity });
+  const { withinMillis } = retention;
   const onWarning = (warning: string): void => onEvent({ kind: 'warning', warning });
   const outcomes = await removeExpired(store, { ...retention, onWarning }, latest);
-  if (outcomes.some(({ reason }) => reason === AMBIGUOUS_PERIOD)) {
-    onEvent({ kind: 'warning', warning: AMBIGUOUS_PERIOD });
-  }
   const removed = outcomes.filter(({ action }) => action === 'remove');
   if (removed.length > 0) onEvent({ kind: 'removed', count: removed.length });
   if (withinMillis === undefined && removed.some(({ lacksWindow }) => lacksWindow)) {

@@ -1,5 +1,6 @@
+import { parseKeptPeriod, refuseBareM, unitMillis } from '../../../base/duration.js';
 import { quoteGo } from '../../../base/go-format.js';
-import { DAY, MINUTE, parseLength, UNIT_MILLIS } from '../../../base/period.js';
+import { DAY } from '../../../base/period.js';
 import { ToolError } from '../../../base/tool-error.js';
 
 /* The retention policy as users write it. `retention.ts` applies it to the backups of a store. */
@@ -7,8 +8,6 @@ import { ToolError } from '../../../base/tool-error.js';
 /** Offset that makes weeks begin on Monday. The Unix epoch was a Thursday. */
 const FIRST_MONDAY = 4 * DAY;
 const RULE = /^(?:last|(\d{1,6})(min|mo|[mhdwMy])):(\d{1,6}|unlimited)$/;
-/** The unit `m`, which means minutes here, but months in restic and Borg. */
-const AMBIGUOUS_UNIT = /m(?!in|o)/g;
 
 /** Keeps the latest backup in each of the last `count` intervals that have backups. */
 export interface KeepRule {
@@ -25,8 +24,6 @@ export interface Retention {
   readonly rules: readonly KeepRule[];
   /** The window of `--keep-within`: every state of a period of this length is kept. */
   readonly withinMillis?: number | undefined;
-  /** Set if the window has the unit `m`: a warning that says how to write it unambiguously. */
-  readonly ambiguity?: string | undefined;
 }
 
 /**
@@ -47,25 +44,19 @@ export function parseRetention(
     const message = `invalid ${flag} ${quoteGo(keep)}: it must be a list such as 1h:24,1d:14`;
     throw new ToolError('invalid-argument', message);
   }
+  refuseBareM(keep, flag);
   const windows = (within === '' ? [] : within.split(',')).map((text) =>
-    parseLength(text, `${flag}-within`),
+    parseKeptPeriod(text, `${flag}-within`),
   );
   return {
     rules,
     withinMillis: windows.length === 0 ? undefined : Math.max(...windows),
-    ambiguity: ambiguityOf(within, `${flag}-within`),
   };
 }
 
-function ambiguityOf(within: string, flag: string): string | undefined {
-  const [minutes, months] = ['min', 'mo'].map((unit) => within.replace(AMBIGUOUS_UNIT, unit));
-  if (minutes === within) return undefined;
-  return `in ${flag} ${within}, m means minutes, not months as in restic and Borg; write ${minutes} or ${months}`;
-}
-
 /**
- * Parses rules such as `10m:12,1h:24,1M:24`: each has an interval length and the number of
- * intervals to keep. The units are m or min, h, d, w, M or mo, and y. `last:5` keeps the five latest
+ * Parses rules such as `10min:12,1h:24,1M:24`: each has an interval length and the number of
+ * intervals to keep. The units are min, h, d, w, M or mo, and y. `last:5` keeps the five latest
  * backups. Returns undefined if the text is invalid.
  */
 export function parseKeepRules(text: string): readonly KeepRule[] | undefined {
@@ -90,6 +81,6 @@ function intervals(length: number, unit: string): KeepRule['intervalOf'] {
     return (time) => Math.floor((12 * time.getUTCFullYear() + time.getUTCMonth()) / length);
   }
   const offset = unit === 'w' ? FIRST_MONDAY : 0;
-  const millis = length * (UNIT_MILLIS[unit] ?? MINUTE);
+  const millis = length * (unitMillis(unit) as number);
   return (time) => Math.floor((time.getTime() - offset) / millis);
 }

@@ -5,7 +5,7 @@ import { ToolError } from '../../../base/tool-error.js';
 import { manifestFile } from '../../stores/file-names.js';
 import { splitBackupName } from '../../stores/locations.js';
 import { noBackups } from '../../stores/no-backups.js';
-import { openStore } from '../../stores/open-store.js';
+import { openStoreForWriting } from '../../stores/open-store.js';
 import {
   type BackupStore,
   isFileRefusal,
@@ -113,7 +113,6 @@ export async function prune(
     throw new ToolError('invalid-argument', 'a backup name cannot be used with the --keep flags');
   }
   const { onWarning } = request;
-  if (retention?.ambiguity !== undefined) onWarning(retention.ambiguity);
   const onMissing = (missing: readonly string[]): void => {
     const lost = counted(
       missing.length,
@@ -123,7 +122,7 @@ export async function prune(
     const command = `etcdkit backup prune ${shellWord(location)} ${missing.join(' ')}`;
     onWarning(`${lost}. To remove what is left, with any incremental backups:\n  ${command}`);
   };
-  const store = await openStore(location, onWarning);
+  const store = await openStoreForWriting(location);
   const options = { ...request, rules: [], ...retention, selection, onMissing };
   const summary = await pruneStore(store, options, onBackup);
   if (summary !== undefined) return summary;

@@ -1,6 +1,5 @@
 import { nounFor } from '../../../base/counted.js';
-import { DAY, lengthText, WEEK } from '../../../base/period.js';
-import { backupName } from '../../stores/file-names.js';
+import { DAY, lengthText } from '../../../base/period.js';
 import { isDoubtful, withoutDoubtful } from '../doubt.js';
 import { archivesIn } from '../included/archive-name.js';
 import type { Inventory } from '../inventory.js';
@@ -27,8 +26,6 @@ import { chainsWithin, recordedWindow } from './recovery-window.js';
 /** The window of a store that has stored changes, if the user has not given one. */
 const DEFAULT_WINDOW_MILLIS = DAY;
 export const NO_WINDOW_WARNING = `--keep keeps full backups, and incremental backups only for ${lengthText(DEFAULT_WINDOW_MILLIS)}; --keep-within sets that retention period`;
-/** The reason of the backups that {@link withoutAmbiguousRemovals} has saved. */
-export const AMBIGUOUS_PERIOD = 'the period may be meant as months, so nothing is removed';
 
 /** Bounds what is kept for nodes, in case each backup comes from a pod with a new host name. */
 const MAX_KEPT_NODES = 9;
@@ -197,7 +194,7 @@ function judgeAll(inventory: Backups, retention: Retention, made?: Manifest): De
     protection: protectionOf(own, latest),
   };
   const byName = new Map(chains.map((chain) => [chain.manifest.name, chain]));
-  const decisions = [
+  return [
     ...judgeOrphans(inventory, window.isGiven ? window.oldest : undefined),
     ...entries.map(({ name, manifest }): Decision => {
       if (manifest instanceof Error) {
@@ -206,7 +203,6 @@ function judgeAll(inventory: Backups, retention: Retention, made?: Manifest): De
       return { name, ...judgeChain(byName.get(name) as Chain, reasons) };
     }),
   ];
-  return withoutAmbiguousRemovals(decisions, retention, nowMillis);
 }
 
 /** The backups that `backup prune` is limited to: the named ones, or else those with the tags. */
@@ -258,7 +254,7 @@ function judgeSelection(
     return byRule.get(chain.manifest) ?? protection(chain) ?? checked.get(chain.manifest);
   };
 
-  const decisions = chains.filter(isSelected).map((chain): Decision => {
+  return chains.filter(isSelected).map((chain): Decision => {
     const { name } = chain.manifest;
     if (isClearable(chain, inventory))
       return { name, action: 'remove', reason: 'its file is missing' };
@@ -266,7 +262,6 @@ function judgeSelection(
     if (reason !== undefined) return { name, action: 'keep', reason };
     return { name, action: 'remove', reason: 'it is selected, and no rule keeps it' };
   });
-  return withoutAmbiguousRemovals(decisions, retention, nowMillis);
 }
 
 /**
@@ -277,25 +272,6 @@ export function isClearable(chain: Chain, { chains, files }: Inventory): boolean
   const { manifest } = chain;
   if (isSound(chain) || files.some(({ name }) => name === manifest.file.name)) return false;
   return (manifest.diverged ?? manifest.begun_by) === undefined || chain === chains[0];
-}
-
-/**
- * Keeps everything if `--keep-within 6m` would remove a backup that is older than a week. Somebody
- * who has such backups has probably not meant six minutes.
- */
-function withoutAmbiguousRemovals(
-  decisions: Decision[],
-  { ambiguity }: Retention,
-  nowMillis: number,
-): Decision[] {
-  if (ambiguity === undefined) return decisions;
-  const weekAgo = backupName(nowMillis - WEEK);
-  if (!decisions.some(({ name, action }) => action !== 'keep' && name < weekAgo)) return decisions;
-  return decisions.map((decision) =>
-    decision.action === 'keep'
-      ? decision
-      : { ...decision, action: 'keep', reason: AMBIGUOUS_PERIOD },
-  );
 }
 
 /** The period of which every state is kept. */

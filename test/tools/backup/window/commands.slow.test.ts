@@ -178,14 +178,14 @@ it('without the key of the changes no window is met, and a follower makes a new 
   await writeFile(`${store}.phrase`, 'phrase');
   const key = `--passphrase-file=${store}.phrase`;
   const verify = async () =>
-    (await runCommand(BackupVerify, [store, key, '--window=1m', '--max-age=90s'])).stdout;
+    (await runCommand(BackupVerify, [store, key, '--window=1min', '--max-age=90s'])).stdout;
   const running = await follow({ keys: { passphrase: 'phrase', workFactor: 4 } });
   await followers.wait(2 * MINUTE);
   expect([await verify(), followers.problems]).toEqual([
     expect.stringContaining('window: met'),
     [],
   ]);
-  expect((await runCommand(BackupVerify, [store, '--window=1m'])).stdout).toContain(
+  expect((await runCommand(BackupVerify, [store, '--window=1min'])).stdout).toContain(
     'window: not checked',
   );
   await rm((await files(/\.key\./))[0] ?? '');

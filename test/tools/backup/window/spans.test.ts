@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { lengthText, parseLength, without } from '../../../../src/base/period.js';
+import { parseAge } from '../../../../src/base/duration.js';
+import { lengthText, without } from '../../../../src/base/period.js';
 import {
   inOrderOfMaking,
   isInFuture,
@@ -300,11 +301,11 @@ it.each<[Listed[], number, number, number, string[]]>([
 
 describe('periods', () => {
   it.each(['14d', '10d20h', '1h30m', '1d10s', '10m'])('%s is read and written', (text) => {
-    expect(lengthText(parseLength(text, '--flag'))).toBe(text);
+    expect(lengthText(parseAge(text, '--flag'))).toBe(text);
   });
 
   it.each(['', '14', '0d', '1ms', '-1d', '1.5d', '1d ', 'd'])('"%s" is refused', (text) => {
-    expect(() => parseLength(text, '--flag')).toThrow(`invalid --flag "${text}"`);
+    expect(() => parseAge(text, '--flag')).toThrow(`invalid --flag "${text}"`);
   });
 
   it('are subtracted in any order', () => {

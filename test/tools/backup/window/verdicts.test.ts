@@ -204,7 +204,9 @@ describe('rules', () => {
   it('are parsed with the longest window', () => {
     expect(parseRetention('', '')).toBeUndefined();
     expect(parseRetention('', '1d,2w,3h')).toEqual({ rules: [], withinMillis: 14 * DAY });
-    expect(parseRetention(' 10m:12', '')).toMatchObject({ rules: [{ count: 12, text: '10m:12' }] });
+    expect(parseRetention(' 10min:12', '')).toMatchObject({
+      rules: [{ count: 12, text: '10min:12' }],
+    });
     for (const text of ['1d:2x', 'x1d:2', '1d:0', '0d:1']) {
       expect(() => parseRetention(text, '')).toThrow(`invalid --keep "${text}"`);
     }
