@@ -14,7 +14,6 @@ export default class Compaction extends ClientCommand<typeof FLAGS> {
   static override summary = 'Compacts the history before a revision';
   static override knownAs = ['gc REV'];
   static override usage = 'compaction [options] <revision>';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> compaction 1000 --physical'];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;

@@ -45,7 +45,6 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
   static override formats = ['simple', 'table', 'json', 'junit'] as const;
   static override usage = 'conformance';
   static override givesVerdict = true;
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> conformance --endpoints 127.0.0.1:2379',
     '# For a CI system, on a server that nobody else uses\n<%= config.bin %> conformance --allow-compaction --allow-auth --junit results.xml',

@@ -29,7 +29,6 @@ export default class Defrag extends ClientCommand<typeof FLAGS> {
   static override description =
     'Rewrites the database of each member in --endpoints, so that its unused space goes back to the file system. With --data-dir, does so for a data directory that no server uses.';
   static override usage = 'defrag';
-  static override changesCluster = { unless: 'data-dir' };
   static override examples = [
     '# A stopped member\n<%= config.bin %> defrag --data-dir default.etcd',
     '# All running members (not with etcdutl)\n<%= config.bin %> defrag --cluster',

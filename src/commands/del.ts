@@ -40,7 +40,6 @@ export default class Del extends ClientCommand<typeof FLAGS> {
   ];
   static override formats = RESPONSE_FORMATS;
   static override usage = DEL_USAGE;
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> del greeting',
     '# Look first, and keep a copy\n<%= config.bin %> del /app/ --prefix --dry-run\n<%= config.bin %> del /app/ --prefix --save-to app.jsonl',

@@ -20,7 +20,6 @@ export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
     'Give it the endpoints of the promoted cluster, whose members must still run with --follow. It counts the keys and, with --yes or after confirmation on a terminal, deletes them in batches. It refuses if one of them was written at the source after the promotion, or if the source may have been restored. If the command is interrupted, you can run it again.';
   static override formats = ['simple', 'json'] as const;
   static override usage = 'delete-moved';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> delete-moved --endpoints new:2379 --yes'];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];

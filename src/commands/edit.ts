@@ -45,7 +45,6 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
   static override knownAs = ['patch|modify|vi|vim|nano KEY'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'edit [options] <key>';
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> edit /app/settings',
     '# A webhook that blocks the API server\n<%= config.bin %> edit /registry/validatingwebhookconfigurations/policy --kubeconfig none',

@@ -36,7 +36,6 @@ export default class Elect extends ClientCommand<typeof FLAGS> {
   static override knownAs = ['election|campaign'];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'elect <election-name> [proposal]';
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> elect leader host-1',
     '<%= config.bin %> elect leader --listen',

@@ -45,7 +45,6 @@ export default class Import extends ClientCommand<typeof FLAGS> {
   ];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'import [options] <file>';
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> import app.jsonl',
     '# A plain map\necho \'{"/app/color": "green", "/app/port": 8080}\' | <%= config.bin %> import -',

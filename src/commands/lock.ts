@@ -35,7 +35,6 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
   static override knownAs = ['mutex|acquire|flock'];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'lock <lockname> [exec-command arg1 arg2 ...]';
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> lock deployment ./deploy.sh',
     '# For cron: on one machine only, and never without the lock\n<%= config.bin %> lock nightly --try --stop-on-loss -- ./report.sh --all',

@@ -19,7 +19,6 @@ export default class MoveLeader extends ClientCommand {
   ];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'move-leader <transferee-member-id>';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> move-leader 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';
 

@@ -27,7 +27,6 @@ export default class Mv extends ClientCommand<typeof FLAGS> {
   ];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'mv [options] <key> [new key]';
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> mv /app/old/ /app/new/ --prefix --dry-run',
     '# To another cluster\n<%= config.bin %> mv /app/ --prefix --to context:staging',

@@ -35,7 +35,6 @@ export default class Promote extends ClientCommand<typeof FLAGS> {
     'Completes a live migration. Compares every key with the source, checks that no other client still writes the keys or renews their leases there, pauses writes briefly, and continues from the revision of the source. Watches stay open. The source gets one key under etcdkit/promoted/, so that the same keys are not migrated to a second cluster. For a learner, see "member promote".';
   static override formats = ['simple', 'json'] as const;
   static override usage = 'promote';
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> promote --endpoints new:2379',
     '# After a disaster\n<%= config.bin %> promote --source-is-lost --endpoints standby:2379',

@@ -32,7 +32,6 @@ $ put <key> -- -1`;
   ];
   static override formats = RESPONSE_FORMATS;
   static override usage = PUT_USAGE;
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> put greeting hello',
     '<%= config.bin %> put greeting hello --lease 694d71ddacfda227',

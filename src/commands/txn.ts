@@ -39,7 +39,6 @@ using =, !=, < or >.`;
   static override knownAs = ['transaction|multi|begin|commit|cas|incr|decr|mset|getset => --help'];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'txn [options]';
-  static override changesCluster = true;
   static override examples = [
     'printf \'version("greeting") = "1"\\n\\nput greeting again\\n\\nget greeting\\n\\n\' | <%= config.bin %> txn',
   ];

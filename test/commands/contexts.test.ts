@@ -81,15 +81,15 @@ describe('a context', () => {
     expect((await run('context delete a')).exitCode).toBe(128);
   });
 
-  it('counts only where it is named, and after flags and variables', async () => {
+  it('counts only where it is named, and after flags', async () => {
     const { output, run, one, two } = await twoClusters();
     const get = 'get a/k --print-value-only';
     expect(await output(`${get} --context=one`)).toBe('one\n');
     expect(await output(`${get} --endpoints=context:two`)).toBe('two\n');
     expect(await output(`${get} --context=one --endpoints=${two.endpoint}`)).toBe('two\n');
     expect(await run(`${get} --context=two`, { ETCDCTL_ENDPOINTS: one.endpoint })).toMatchObject({
-      stdout: 'one\n',
-      stderr: expect.stringContaining('ETCDCTL_ENDPOINTS replaces the endpoints of the context'),
+      stdout: '',
+      exitCode: 128,
     });
     // The context is read-only, so the write shows that the variable has no effect.
     await output(`put b 1 --endpoints=${two.endpoint}`, { ETCDCTL_CONTEXT: 'one' });

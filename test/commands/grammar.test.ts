@@ -173,48 +173,12 @@ describe('what a user guesses from another command', () => {
   });
 });
 
-it('a write on a terminal asks first if a variable replaces the context', async () => {
-  const { staging, run, values } = await scene();
-  const variable = { ETCDCTL_ENDPOINTS: staging.endpoint };
-  for (const line of [
-    'put /a 1',
-    'del /a',
-    'revert --rev 2',
-    'lease grant 9',
-    'user grant-role a b',
-  ]) {
-    expect(await run(line, variable, 'n')).toEqual({
-      code: 1,
-      text: expect.stringContaining('nothing was changed'),
-    });
-  }
-  for (const line of ['get /a', 'lease list', 'put /a 1 --dry-run', 'put /b 1 -y']) {
-    expect((await run(line, variable, 'n')).code, line).toBe(0);
-  }
-  await run('put /c 1', variable, 'y');
-  expect((await run('put /d 1', variable)).text).toContain('Warning');
-  await run('put /e 1', {}, 'n');
-  expect(await values()).toBe('color=blue,/e=1 | /b=1,/c=1,/d=1');
-});
-
 describe('a slip of the operator', () => {
-  it('is undone in the cluster that was changed, also after the variable is unset', async () => {
-    const { staging, run, values } = await scene();
-    const variable = { ETCDCTL_ENDPOINTS: staging.endpoint };
-    await staging.change('/a=1', '/a=2');
-    for (const environment of [{}, variable]) {
-      const { text } = await run('revert /a -y', variable);
-      expect(await values()).toBe('color=blue | /a=1');
-      await run(`${/to undo this: etcdkit (.*)/.exec(text)?.[1]} -y`, environment);
-      expect(await values()).toBe('color=blue | /a=2');
-    }
-  });
-
   it('is named', async () => {
     const { run, values } = await scene();
     for (const [line, shown, code] of [
-      ['undelete /app/ --rev 3 --rev 2', '--rev is given more than once', 0],
-      ['revert /app/ --start-rev 4 --start-rev 5 --dry-run', 'given more than once', 0],
+      ['undelete /app/ --rev 3 --rev 2', '--rev is given more than once', 128],
+      ['revert /app/ --start-rev 4 --start-rev 5 --dry-run', 'given more than once', 128],
       ['revert -l a=1 -l b=2 --since 1m', 'takes one value', 128],
       ['mv /app/color --to context:prod --dry-run', 'the same cluster', 128],
       ['revert 4', '"revert --rev 4"', 1],
@@ -255,15 +219,6 @@ describe('every command', () => {
     expect(lacking(changing, 'to').filter((id) => !/^(del|put|edit|maintain)/.test(id))).toEqual(
       [],
     );
-  });
-
-  it('with --yes declares that it changes the cluster, unless it needs --to', async () => {
-    const silent: string[] = [];
-    for (const { id } of commands.filter(({ flags }) => flags.yes)) {
-      const path = `../../src/commands/${id.replaceAll(':', '/')}.ts`;
-      if (!(await import(/* @vite-ignore */ path)).default.changesCluster) silent.push(id);
-    }
-    expect(silent.sort()).toEqual(['backup:restore', 'wal:replay']);
   });
 
   it('that reads keys has --from, and --prefix as a switch', () => {

@@ -2,10 +2,8 @@
 
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ReadOnlyGuard } from '../../src/cli/frame/connection/read-only-guard.js';
-import { runCommandLine } from '../../src/cli/frame/program/main.js';
 import { operation } from '../../src/client/transactions.js';
 import { FOLLOW_METHODS } from '../../src/protocol/proto/follow-methods.js';
 import { METHODS_BY_PATH } from '../../src/protocol/proto/services.js';
@@ -13,7 +11,7 @@ import { objectAt } from '../commands/kubernetes-restore/scene.js';
 import { Site } from '../commands/timelines/site.js';
 import { AuthCalls } from '../support/auth-calls.js';
 import { PATIENCE_MILLIS, PATIENT_FLAGS } from '../support/patience.js';
-import { sourceDispatcher } from '../support/run-command.js';
+import { runLine } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
 import { CHECKPOINT, clientOf, makeMirror, server } from '../tools/cluster/mirror/scene.js';
@@ -92,25 +90,19 @@ it('only a yes confirms a question', async () => {
   expect(await site.contents()).toEqual([]);
 });
 
-it('a write is confirmed first if a variable overrides its context', async () => {
+it('a write is refused if a variable names another cluster than its context', async () => {
   const [named, other] = [await server(), await server()];
-  await other.change('a/k=1');
+  await Promise.all([named.change('a/k=1'), other.change('a/k=1')]);
   const file = `--contexts-file=${await tempDir()}/contexts`;
   await succeed(`context set named --endpoints=${named.endpoint} ${file}`);
-  const answer = (line: string) =>
-    runCommandLine(
-      sourceDispatcher('etcdkit'),
-      ['del', 'a/k', '--context=named', file, ...PATIENT_FLAGS],
-      {
-        environment: { ETCDCTL_ENDPOINTS: other.endpoint },
-        stdin: Object.assign(Readable.from([line], { objectMode: false }), { isTTY: true }),
-        errorIsTerminal: true,
-        out() {},
-        error() {},
-      },
-    );
-  expect([await answer('n\n'), await other.contents()]).toEqual([1, ['a/k=1']]);
-  expect([await answer('y\n'), await other.contents()]).toEqual([0, []]);
+  const deleteWith = async (endpoint: string) => {
+    const argv = ['del', 'a/k', '--context=named', file, ...PATIENT_FLAGS];
+    const environment = { ETCDCTL_ENDPOINTS: endpoint };
+    const { exitCode } = await runLine('etcdkit', argv, { environment });
+    return [exitCode, await named.contents(), await other.contents()];
+  };
+  expect(await deleteWith(other.endpoint)).toEqual([128, ['a/k=1'], ['a/k=1']]);
+  expect(await deleteWith(named.endpoint)).toEqual([0, [], ['a/k=1']]);
 });
 
 it('del --save-to deletes only what it has saved, and replaces no file', async () => {

@@ -49,7 +49,8 @@ export interface FlagExtras<Field extends string = string> {
   readonly mayBeSwitch?: boolean;
   /**
    * What a second value causes. A flag that says what is saved or written, where or for whom,
-   * declares `refuse`. By default the last value counts, with a warning for a text without a default.
+   * declares `refuse`. By default the last value counts, but etcdkit's own flags for a text
+   * without a default refuse too.
    */
   readonly ifRepeated?: 'refuse' | 'warn';
   /**

@@ -10,7 +10,6 @@ export default class AlarmDisarm extends ClientCommand {
   static override knownAs = ['alarm clear|reset|delete'];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'alarm disarm';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> alarm disarm'];
   static override section: Section = 'Cluster maintenance commands';
 

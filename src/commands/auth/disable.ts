@@ -8,7 +8,6 @@ export default class AuthDisable extends ClientCommand {
   static override summary = 'Disables authentication';
   static override knownAs = ['auth off'];
   static override usage = 'auth disable';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> auth disable --user root'];
   static override section: Section = 'Authentication commands';
 

@@ -13,7 +13,6 @@ export default class AuthEnable extends ClientCommand {
   static override summary = 'Enables authentication and role-based access control';
   static override knownAs = ['auth on', 'acl bootstrap'];
   static override usage = 'auth enable';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> user add root\n<%= config.bin %> auth enable'];
   static override section: Section = 'Authentication commands';
 

@@ -25,7 +25,6 @@ export default class CheckDatascale extends ClientCommand<typeof FLAGS> {
   static override description =
     'Writes test keys and reports how much the memory of a member grew. Only the first of --endpoints is measured.';
   static override usage = 'check datascale [options]';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> check datascale --load s'];
   static override flags = FLAGS;
 

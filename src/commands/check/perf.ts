@@ -24,7 +24,6 @@ export default class CheckPerf extends ClientCommand<typeof FLAGS> {
   static override summary = 'Benchmarks the write performance of a cluster';
   static override knownAs = ['bench|benchmark|redis-benchmark'];
   static override usage = 'check perf [options]';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> check perf --load s'];
   static override flags = FLAGS;
 

@@ -4,13 +4,9 @@ import { shownText } from '../../base/shown-key.js';
 import { noArguments } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { BaseCommand } from '../../cli/frame/bases/base-command.js';
+import { ADDRESS_FLAGS } from '../../cli/frame/catalog/global-flags.js';
 import type { ProgramName } from '../../cli/frame/catalog/programs.js';
-import {
-  ADDRESS_SETTINGS,
-  type Context,
-  ContextsFile,
-  READ_ONLY,
-} from '../../cli/frame/connection/contexts-file.js';
+import { type Context, ContextsFile, READ_ONLY } from '../../cli/frame/connection/contexts-file.js';
 import { columns } from '../../cli/output/columns.js';
 
 /**
@@ -44,7 +40,7 @@ export default class ContextList extends BaseCommand<Flags> {
 }
 
 function cellsOf([name, context]: readonly [string, Context]): string[] {
-  const address = ADDRESS_SETTINGS.find((setting) => context[setting]) ?? 'endpoints';
+  const address = ADDRESS_FLAGS.find((setting) => context[setting]) ?? 'endpoints';
   const cluster =
     address === 'endpoints' ? `${context[address]}` : `--${address}=${context[address]}`;
   const access = context[READ_ONLY] ? 'read-only' : 'read-write';

@@ -8,7 +8,6 @@ export default class DowngradeCancel extends ClientCommand {
   static override summary = 'Cancels a downgrade in progress';
   static override formats = RESPONSE_FORMATS;
   static override usage = 'downgrade cancel';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> downgrade cancel'];
   static override section: Section = 'Cluster maintenance commands';
 

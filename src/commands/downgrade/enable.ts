@@ -10,7 +10,6 @@ export default class DowngradeEnable extends ClientCommand {
   static override summary = 'Prepares the cluster for members of an older version';
   static override formats = RESPONSE_FORMATS;
   static override usage = 'downgrade enable <TARGET_VERSION>';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> downgrade enable 3.6'];
   static override section: Section = 'Cluster maintenance commands';
 

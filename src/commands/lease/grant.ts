@@ -14,7 +14,6 @@ export default class LeaseGrant extends ClientCommand {
   static override knownAs = ['session create'];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'lease grant <ttl>';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> lease grant 60'];
   static override section: Section = 'Key-value commands';
 

@@ -13,7 +13,6 @@ export default class LeaseRevoke extends ClientCommand {
   static override knownAs = ['lease|session delete|destroy|release', 'unlock => --help'];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'lease revoke <leaseID>';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> lease revoke 694d71ddacfda227'];
   static override section: Section = 'Key-value commands';
 

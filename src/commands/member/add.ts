@@ -25,7 +25,6 @@ export default class MemberAdd extends ClientCommand<typeof FLAGS> {
   ];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'member add <memberName> [options]';
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> member add m4 --peer-urls http://10.0.0.4:2380 --learner',
   ];

@@ -11,7 +11,6 @@ export default class MemberPromote extends ClientCommand {
     'Makes a learner a voting member. The learner must have caught up with the leader.';
   static override formats = RESPONSE_FORMATS;
   static override usage = 'member promote <memberID>';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> member promote 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';
 

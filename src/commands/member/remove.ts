@@ -15,7 +15,6 @@ export default class MemberRemove extends ClientCommand {
   ];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'member remove <memberID>';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> member remove 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';
 

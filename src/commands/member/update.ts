@@ -19,7 +19,6 @@ export default class MemberUpdate extends ClientCommand<typeof FLAGS> {
   static override summary = 'Changes the peer URLs of a member';
   static override formats = RESPONSE_FORMATS;
   static override usage = 'member update <memberID> [options]';
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> member update 8e9e05c52164694d --peer-urls http://10.0.0.5:2380',
   ];

@@ -13,7 +13,6 @@ export default class RoleAdd extends ClientCommand {
   static override knownAs = ['policy add', 'acl policy|role add'];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'role add <role name>';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> role add app'];
   static override section: Section = 'Authentication commands';
 

@@ -12,7 +12,6 @@ export default class RoleDelete extends ClientCommand {
   static override summary = 'Removes a role, also from the users who have it';
   static override formats = RESPONSE_FORMATS;
   static override usage = 'role delete <role name>';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> role delete app'];
   static override section: Section = 'Authentication commands';
 

@@ -21,7 +21,6 @@ export default class RoleGrantPermission extends ClientCommand<typeof FLAGS> {
   static override formats = RESPONSE_FORMATS;
   static override usage =
     'role grant-permission [options] <role name> <permission type> <key> [endkey]';
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> role grant-permission app readwrite /app/ --prefix',
   ];

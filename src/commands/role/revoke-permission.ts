@@ -20,7 +20,6 @@ export default class RoleRevokePermission extends ClientCommand<typeof FLAGS> {
   static override summary = 'Revokes a permission from a role';
   static override formats = RESPONSE_FORMATS;
   static override usage = 'role revoke-permission <role name> <key> [endkey]';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> role revoke-permission app /app/ --prefix'];
   static override section: Section = 'Authentication commands';
   static override flags = FLAGS;

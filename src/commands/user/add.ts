@@ -27,7 +27,6 @@ export default class UserAdd extends ClientCommand<typeof FLAGS> {
   static override knownAs = ['useradd|adduser', 'acl setuser'];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'user add <user name or user:password> [options]';
-  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> user add alice',
     '<%= config.bin %> user add alice --no-password',

@@ -13,7 +13,6 @@ export default class UserDelete extends ClientCommand {
   static override knownAs = ['userdel', 'acl deluser'];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'user delete <user name>';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> user delete alice'];
   static override section: Section = 'Authentication commands';
 

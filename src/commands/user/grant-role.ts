@@ -12,7 +12,6 @@ export default class UserGrantRole extends ClientCommand {
   static override summary = 'Grants a role to a user';
   static override formats = RESPONSE_FORMATS;
   static override usage = 'user grant-role <user name> <role name>';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> user grant-role alice app'];
   static override section: Section = 'Authentication commands';
 

@@ -21,7 +21,6 @@ export default class UserPasswd extends ClientCommand<typeof FLAGS> {
   static override knownAs = ['user password|set-password'];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'user passwd <user name> [options]';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> user passwd alice'];
   static override section: Section = 'Authentication commands';
   static override flags = FLAGS;

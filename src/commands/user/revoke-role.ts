@@ -12,7 +12,6 @@ export default class UserRevokeRole extends ClientCommand {
   static override summary = 'Revokes a role from a user';
   static override formats = RESPONSE_FORMATS;
   static override usage = 'user revoke-role <user name> <role name>';
-  static override changesCluster = true;
   static override examples = ['<%= config.bin %> user revoke-role alice app'];
   static override section: Section = 'Authentication commands';
 

@@ -81,7 +81,7 @@ describe('a flag that is given twice', () => {
           `--${name}=${place}/b`,
         ]);
         expect(stderr, words).toContain(`--${name} is given more than once`);
-        if (/^(to|keep|recipients-file)$/.test(name)) expect(exitCode, words).toBe(128);
+        expect(exitCode, words).toBe(128);
         const same = await run(words, [endpoints, `--${name}=${place}/a`, `--${name}=${place}/a`]);
         expect(same).toMatchObject({ stderr: '', exitCode: 0 });
       }

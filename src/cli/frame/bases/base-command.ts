@@ -76,12 +76,6 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
    */
   static isOwn: boolean | undefined;
   /**
-   * Whether the command changes the cluster that the global flags name. `{ unless: 'data-dir' }`
-   * means that it does, except when that flag is given. If a variable such as ETCDCTL_ENDPOINTS
-   * overrides `--context`, such a command asks a user at a terminal before it goes on.
-   */
-  static changesCluster: boolean | { readonly unless: string } | undefined;
-  /**
    * Set by commands that check something, such as `verify`. For them, a missing file or a server
    * that does not answer is just one way in which the check can fail, so they exit with 1, as for
    * any failed check. Other commands of etcdkit exit with 6 for a missing file, and with 2 for a
@@ -203,17 +197,13 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
    * @throws ParseError, HelpRequested, CommandFailure
    */
   override async run(): Promise<void> {
-    const input = this.#parse();
     const command = this.constructor as typeof BaseCommand;
+    const input = withJsonForLines(this.#parse(), command.formats);
     refuseEmptyValues(command, this.ownFlags(), input);
     const isOwn = isOwnCommand(command);
     if (input.replaced.size > 0) {
       const { checkReplaced } = await import('./command-rules.js');
-      checkReplaced(input.replaced, this.ownFlags(), isOwn, this.invocation.terminal);
-    }
-    if (input.given.has('context') && this.invocation.terminal.errorIsTerminal) {
-      const { confirmCluster } = await import('./command-rules.js');
-      await confirmCluster(command.changesCluster, input, this.invocation);
+      checkReplaced(input.replaced, this.declaredFlags(), this.ownFlags(), isOwn);
     }
     if (
       command.writesToPath &&
@@ -299,6 +289,20 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
 
   /** Runs the command with its parsed arguments. */
   protected abstract execute(input: ParsedArguments<Declared>): Promise<void>;
+}
+
+/**
+ * Turns `-w jsonl` into `-w json` for a command that declares only the latter, so that no part of
+ * the command can overlook it. The JSON of such a command has an object in each line, and its ids
+ * are strings.
+ */
+function withJsonForLines(
+  input: ParsedArguments<Flags>,
+  formats: readonly OutputFormat[] = [],
+): ParsedArguments<Flags> {
+  const isSame = formats.includes('json') && !formats.includes('jsonl');
+  if (!isSame || input.flags['write-out'] !== 'jsonl') return input;
+  return { ...input, flags: { ...input.flags, 'write-out': 'json' } };
 }
 
 /** The global flags that say which cluster to talk to, and as which user. */

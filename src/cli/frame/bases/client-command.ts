@@ -59,6 +59,14 @@ export abstract class ClientCommand<
   protected readonly moreFormats: readonly OutputFormat[] = ['jsonl', 'yaml'];
 
   /**
+   * Whether the command line may name files or other clusters to use, so that the cluster of the
+   * global flags is not needed at all.
+   */
+  protected get mayNeedNoCluster(): boolean {
+    return ['from', 'to'].some((name) => this.parsedArguments.given.has(name));
+  }
+
+  /**
    * Runs `work` with a session and closes the session afterwards.
    * @param input the flags that say how to connect
    */
@@ -87,6 +95,7 @@ export abstract class ClientCommand<
         bytes: byteOptions(session.values, given, format, decoding),
         isTerminal: this.terminal.outIsTerminal,
       };
+      if (!this.mayNeedNoCluster) await session.requireOneCluster();
       return await work(session, await createPrinter(format, session.flags.hex, options));
     } catch (error) {
       throw await session.explained(callFailure(error));

@@ -6,67 +6,33 @@
 import { errorMessage, isError } from '../../../base/errors.js';
 import type { Flags } from '../../../base/flags/declaration.js';
 import { isErrno, isSystemError } from '../../../base/platform/errno.js';
-import { shownText } from '../../../base/shown-key.js';
 import { diagnosesOf } from '../../../client/errors.js';
 import { checkLocalPath } from '../../../tools/files/remote-spelling.js';
 import { namesCluster } from '../../../tools/sources/endpoint-text.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../exit.js';
-import type { ParsedArguments } from '../args/flag-set.js';
-import { variableOf } from '../connection/environment.js';
-import { agrees } from '../terminal/prompt.js';
 import type { Terminal } from '../terminal/terminal.js';
 
 /**
- * Asks for confirmation if a command is about to change another cluster than `--context` names.
- * That happens if a variable such as ETCDCTL_ENDPOINTS is set, because variables win over the
- * context. Scripts expect this, but a person at a terminal has more likely forgotten the variable.
- * @param changes the command's `changesCluster`
- * @throws CommandFailure unless the user agrees
- */
-export async function confirmCluster(
-  changes: boolean | { readonly unless: string } | undefined,
-  { flags, given }: ParsedArguments<Flags>,
-  { terminal, batch }: { readonly terminal: Terminal; readonly batch?: object | undefined },
-): Promise<void> {
-  const { ADDRESS_SETTINGS } = await import('../connection/contexts-file.js');
-  const variable = ADDRESS_SETTINGS.map(variableOf).find((name) => terminal.environment[name]);
-  const writes = typeof changes === 'object' ? !given.has(changes.unless) : changes;
-  if (variable === undefined || !writes || flags.yes || flags['dry-run']) return;
-  const keyboard = batch === undefined ? terminal.stdin : terminal.keyboard;
-  if (keyboard === undefined || !('isTTY' in keyboard)) return;
-  const setting = shownText(`${variable}=${terminal.environment[variable]}`);
-  const question = `${setting} overrides --context ${flags.context}. Continue with that cluster?`;
-  if (await agrees(terminal, question)) return;
-  throw new CommandFailure(ExitCode.Error, 'nothing was changed', {
-    hint: `"unset ${variable}" makes the context take effect`,
-  });
-}
-
-/**
  * Checks the flags that were given twice. The parser keeps only the last value, but the user may
- * expect both to count, as in `--to a --to b`.
- * - A flag whose first value must not be lost declares `ifRepeated: 'refuse'`, and is refused.
- * - A flag with a default is usually repeated on purpose, to override an earlier choice. It is
- *   accepted silently, unless it declares `ifRepeated: 'warn'`.
- * - Any other flag gets a warning.
+ * expect both to count, as in `--to a --to b`. So only two kinds of flags may be repeated, unless
+ * they declare `ifRepeated`:
+ * - a flag with a default, which is repeated on purpose, to override an earlier choice
+ * - a flag that etcd's tools have too, because they keep the last value
+ * @param own the flags of the command itself, without the global ones
  * @throws CommandFailure
  */
 export function checkReplaced(
   names: Iterable<string>,
-  flags: Flags,
-  isOwn: boolean,
-  terminal: Terminal,
+  declared: Flags,
+  own: Flags,
+  isOwnCommand: boolean,
 ): void {
   for (const name of names) {
-    const flag = flags[name];
-    // A flag that etcd's tools have too is not checked, because they silently keep the last value.
-    // In one of etcd's commands, only the flags that etcdkit has added declare `mayBeEmpty: false`,
-    // so that property tells the two kinds apart.
-    if (flag === undefined || !(isOwn || flag.mayBeEmpty === false)) continue;
-    const text = `--${name} is given more than once`;
-    if (flag.ifRepeated === 'refuse') throw badArguments(`${text}, but takes one value`);
-    if (flag.ifRepeated === 'warn' || flag.defaultText === '')
-      terminal.error(`Warning: ${text}; only the last value counts\n`);
+    const flag = own[name];
+    // In one of etcd's commands, only the flags that etcdkit has added declare `mayBeEmpty: false`.
+    const isOurs = flag !== undefined && (isOwnCommand || flag.mayBeEmpty === false);
+    if (declared[name]?.ifRepeated !== undefined || (isOurs && flag.defaultText === ''))
+      throw badArguments(`--${name} is given more than once, but takes one value`);
   }
 }
 

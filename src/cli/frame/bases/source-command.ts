@@ -30,12 +30,20 @@ import { ClientCommand } from './client-command.js';
  * them afterwards, and reports if they lack a part of what was asked for.
  */
 export abstract class SourceCommand<Declared extends Flags> extends ClientCommand<Declared> {
+  /** Whether the command writes what it reads to a cluster. */
+  static changesCluster: boolean | undefined;
+
   protected override init(): Promise<void> {
     // Reading files means computing many checksums. Register the faster native implementation of
     // CRC-32C. It is loaded only once enough bytes have been checksummed to be worth the time of
     // loading it.
     offerNativeCrc32c(loadNativeCrc32c);
     return super.init();
+  }
+
+  /** A source can also be an argument. */
+  protected override get mayNeedNoCluster(): boolean {
+    return true;
   }
 
   /** Runs `work` with a progress display, see {@link withProgress}. */

@@ -85,15 +85,13 @@ function runLine(
 }
 
 /**
- * Returns the name of the cluster for the prompt. As when connecting, `--endpoints` wins over the
- * variable ETCDCTL_ENDPOINTS, and both win over `--context`.
+ * Returns the name of the cluster for the prompt. As when connecting, `--endpoints` wins over
+ * `--context`, and a command is refused if ETCDCTL_ENDPOINTS names another cluster.
  */
 function clusterName(
   { flags, given }: BatchContext['input'],
   environment: Invocation['terminal']['environment'],
 ): string | undefined {
   if (given.has('endpoints')) return String(flags.endpoints);
-  return (
-    environment.ETCDCTL_ENDPOINTS || (given.has('context') ? String(flags.context) : undefined)
-  );
+  return given.has('context') ? String(flags.context) : environment.ETCDCTL_ENDPOINTS || undefined;
 }

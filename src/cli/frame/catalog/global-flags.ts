@@ -81,17 +81,20 @@ export const GLOBAL_FLAGS = {
     'string',
     '',
     'like --kubeadm, with this manifest of etcd or kube-apiserver, or this directory, such as /var/lib/rancher/k3s',
-    { mayBeEmpty: false },
+    { mayBeEmpty: false, ifRepeated: 'refuse' },
   ),
 };
 
 /** The global flags that choose a context. */
 export const CONTEXT_FLAGS = {
-  context: valueFlag('string', '', 'take endpoints, certificates and user from this context'),
+  context: valueFlag('string', '', 'take endpoints, certificates and user from this context', {
+    ifRepeated: 'refuse',
+  }),
   'contexts-file': valueFlag(
     'string',
     '',
     'file with the contexts (default: etcdkit/contexts.yaml in ~/.config)',
+    { ifRepeated: 'refuse' },
   ),
 };
 
@@ -103,6 +106,9 @@ export const OWN_GLOBAL_FLAGS = {
   ...CONTEXT_FLAGS,
   quiet: boolFlag('show no progress; results, warnings and errors are still printed'),
 };
+
+/** The alternative ways to say where a cluster is. Each context needs one of them. */
+export const ADDRESS_FLAGS = ['endpoints', 'discovery-srv', 'kubeadm', 'static-pod'] as const;
 
 /**
  * Global flags that say which cluster a command talks to. Passwords are left out, so that the flags

@@ -6,16 +6,10 @@
 import { defaultValues } from '../../../base/flags/flag-set.js';
 import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
 import { badArguments } from '../../exit.js';
-import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
+import { ADDRESS_FLAGS, GLOBAL_FLAGS } from '../catalog/global-flags.js';
 import type { Terminal } from '../terminal/terminal.js';
-import {
-  ADDRESS_SETTINGS,
-  CONTEXT_SETTINGS,
-  type Context,
-  ContextsFile,
-  READ_ONLY,
-} from './contexts-file.js';
-import { type EnvironmentTarget, variableOf } from './environment.js';
+import { CONTEXT_SETTINGS, type Context, ContextsFile, READ_ONLY } from './contexts-file.js';
+import type { EnvironmentTarget } from './environment.js';
 import { ReadOnlyGuard } from './read-only-guard.js';
 
 /**
@@ -23,30 +17,32 @@ import { ReadOnlyGuard } from './read-only-guard.js';
  * supplies none of that group. For example, `--cert` must not be combined with the context's `key`.
  */
 const GROUPS: readonly (readonly string[])[] = [
-  ADDRESS_SETTINGS,
+  ADDRESS_FLAGS,
   ['cert', 'key'],
   ['user', 'auth-jwt-token'],
 ];
 
 interface CommandLine {
-  readonly terminal: Terminal;
   /** The flags of the command line, without those that variables have set. */
   readonly given: ReadonlySet<string>;
 }
 
+export interface AppliedContext {
+  readonly name: string;
+  readonly settings: Context;
+  readonly guard: ReadOnlyGuard | undefined;
+}
+
 /**
  * Reads the context that `--context NAME` or `--endpoints context:NAME` names, and copies its
- * settings into the flags. A flag that the command line or a variable has set keeps its value.
+ * settings into the flags. A flag that the command line or a variable has set keeps its value;
+ * `named-twice.ts` checks that a variable does not lead to another cluster.
  * @throws CommandFailure
  */
 export async function applyContext(
   target: EnvironmentTarget,
-  { terminal, given: typed }: CommandLine,
-): Promise<{
-  readonly name: string;
-  readonly settings: Context;
-  readonly guard: ReadOnlyGuard | undefined;
-}> {
+  terminal: Terminal,
+): Promise<AppliedContext> {
   const { values, given } = target;
   const asEndpoint = contextNameIn(String(values.endpoints));
   if (asEndpoint !== undefined) {
@@ -59,12 +55,6 @@ export async function applyContext(
   const name = asEndpoint ?? String(values.context);
   const context = await new ContextsFile(target, terminal.environment).get(name);
   const chosen = new Set(given);
-  const variable = ADDRESS_SETTINGS.find((setting) => chosen.has(setting) && !typed.has(setting));
-  if (variable !== undefined) {
-    terminal.error(
-      `Warning: ${variableOf(variable)} replaces the endpoints of the context ${name}\n`,
-    );
-  }
   const isChosen = (setting: string): boolean =>
     (GROUPS.find((group) => group.includes(setting)) ?? [setting]).some((each) => chosen.has(each));
   for (const setting of CONTEXT_SETTINGS) {

@@ -6,9 +6,9 @@ import { hasUrlSecret } from '../../../base/url-secrets.js';
 import { badArguments } from '../../exit.js';
 import { EMPTY_HINT } from '../args/empty-values.js';
 import type { ParsedArguments } from '../args/flag-set.js';
+import { ADDRESS_FLAGS } from '../catalog/global-flags.js';
 import type { Terminal } from '../terminal/terminal.js';
 import {
-  ADDRESS_SETTINGS,
   BACKUPS,
   CONTEXT_SETTINGS,
   type Context,
@@ -56,8 +56,8 @@ export function contextChanges(
  * user's password, and a new `--static-pod` must not be overridden by the former `endpoints`.
  */
 function outdatedSettings(given: ReadonlySet<string>): string[] {
-  const hasNewAddress = ADDRESS_SETTINGS.some((setting) => given.has(setting));
-  return [...(given.has('user') ? ['password'] : []), ...(hasNewAddress ? ADDRESS_SETTINGS : [])];
+  const hasNewAddress = ADDRESS_FLAGS.some((setting) => given.has(setting));
+  return [...(given.has('user') ? ['password'] : []), ...(hasNewAddress ? ADDRESS_FLAGS : [])];
 }
 
 /** Returns the changes that remove a credential of Prometheus, if its URL or its kind is replaced. */

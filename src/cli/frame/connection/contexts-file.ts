@@ -33,13 +33,11 @@ import { readConfigFile } from '../../decoding/config-file.js';
 import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
 import { fileFailure } from '../../file-failure.js';
 import { EMPTY_HINT } from '../args/empty-values.js';
-import { CONNECTION_FLAGS, GLOBAL_FLAGS } from '../catalog/global-flags.js';
+import { ADDRESS_FLAGS, CONNECTION_FLAGS, GLOBAL_FLAGS } from '../catalog/global-flags.js';
 import type { Terminal } from '../terminal/terminal.js';
 
 /** The global flags that a context can hold. */
 export const CONTEXT_SETTINGS = [...CONNECTION_FLAGS, 'password'] as const;
-/** The alternative ways to say where a cluster is. Each context needs one of them. */
-export const ADDRESS_SETTINGS = ['endpoints', 'discovery-srv', 'kubeadm', 'static-pod'] as const;
 export const PROMETHEUS_CREDENTIALS = ['prometheus-token-file', 'prometheus-login-file'] as const;
 /** Settings that name a file or a directory, and are not global flags. */
 const FILE_SETTINGS = [
@@ -208,7 +206,7 @@ export class ContextsFile {
     for (const [setting, value] of Object.entries(this.#mapping(settings, `"${name}"`))) {
       context[setting] = this.#setting(name, setting, value);
     }
-    if (!ADDRESS_SETTINGS.some((setting) => context[setting])) {
+    if (!ADDRESS_FLAGS.some((setting) => context[setting])) {
       throw this.#invalid(`"${name}" needs endpoints`);
     }
     return withSeparatePassword(context);

@@ -10,13 +10,15 @@ import type { DecryptionKeys } from '../../../tools/decoding/encrypted-value.js'
 import { contextNameIn, namesCluster } from '../../../tools/sources/endpoint-text.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../exit.js';
 import { UnsupportedFormatError } from '../../output/printer.js';
-import type { GlobalValues } from '../catalog/global-flags.js';
+import { ADDRESS_FLAGS, type GlobalValues } from '../catalog/global-flags.js';
 import { goLogTime } from '../catalog/go-log.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { isLogLevel, ToolLogger } from '../terminal/tool-log.js';
+import type { AppliedContext } from './apply-context.js';
 import { authOptions, clientTls } from './client-config.js';
 import type { Context } from './contexts-file.js';
-import { applyEnvironment, debugLines, type EnvironmentTarget } from './environment.js';
+import { applyEnvironment, debugLines, type EnvironmentTarget, variableOf } from './environment.js';
+import type { NamedTwice } from './named-twice.js';
 import type { ReadOnlyGuard } from './read-only-guard.js';
 import type { SharedClients } from './shared-clients.js';
 
@@ -40,6 +42,12 @@ export interface SessionOptions {
 interface SharedOptions extends Omit<ClientOptions, 'endpoints'> {
   /** Set for a read-only context. */
   readonly guard?: ReadOnlyGuard | undefined;
+  /** Set if both a variable and a flag name the cluster. */
+  readonly namedTwice?: NamedTwice | undefined;
+}
+
+interface Endpoints {
+  readonly endpoints: readonly string[];
 }
 
 /**
@@ -89,26 +97,21 @@ export class Session {
     const values = { ...options.values };
     const target = { flags: options.inheritedFlags, values, given: new Set(options.given) };
     applyEnvironment(terminal.environment, target, new ToolLogger(terminal), options.ownVariables);
-    return Session.#configured(options, target);
+    return Session.#configured(options, target, await namedTwice(options, target));
   }
 
   /**
    * Completes the flags from a context, a static pod and DNS, reads the TLS files, and asks for a
    * missing password. Nothing is connected yet.
    */
-  static async #configured(options: SessionOptions, target: EnvironmentTarget): Promise<Session> {
+  static async #configured(
+    options: SessionOptions,
+    target: EnvironmentTarget,
+    namedTwice?: NamedTwice,
+  ): Promise<Session> {
     const { terminal } = options;
     const { values, given } = target;
-    // The flags are declared in GLOBAL_FLAGS, so the values have these types.
-    const flags = values as unknown as GlobalValues;
-    const isNamed = given.has('context') || contextIn(flags.endpoints) !== undefined;
-    const context = isNamed
-      ? await (await import('./apply-context.js')).applyContext(target, options)
-      : undefined;
-    if (flags.kubeadm || given.has('static-pod')) {
-      const { applyStaticPod } = await import('./static-pod.js');
-      await applyStaticPod(target, given.has('static-pod') ? flags['static-pod'] : undefined);
-    }
+    const { flags, context } = await complete(target, terminal);
     if (flags.debug) terminal.error(debugLines(values, options.inheritedFlags));
     const discovery = await discover(flags, terminal);
     const tls = await clientTls(flags, given, discovery.serverName);
@@ -123,6 +126,7 @@ export class Session {
       logger: clientLogger(terminal, options.loggerName),
       tls,
       guard: context?.guard,
+      namedTwice,
       ...(await authOptions(flags, terminal, context?.name)),
     };
     return new Session(values, discovery.endpoints, shared, options, context?.settings);
@@ -164,7 +168,12 @@ export class Session {
     const endpoints = place.split(',');
     const session =
       this.#others.get(place) ??
-      new Session({ ...this.values, endpoints }, endpoints, this.#shared, this.#options);
+      new Session(
+        { ...this.values, endpoints },
+        endpoints,
+        { ...this.#shared, namedTwice: undefined },
+        this.#options,
+      );
     this.#others.set(place, session);
     return session;
   }
@@ -209,6 +218,17 @@ export class Session {
   }
 
   /**
+   * Lets a command fail before its work if a variable and a flag name different clusters. Every
+   * client is checked in any case, but some commands take a client that fails for a member that is
+   * down.
+   * @throws CommandFailure
+   */
+  async requireOneCluster(): Promise<void> {
+    const options = { ...this.#shared, endpoints: this.endpoints };
+    await this.#shared.namedTwice?.checked(options, () => this.deadline());
+  }
+
+  /**
    * Returns a second session with the same settings, whose clients can be closed without closing
    * those of this one. Both sessions must be closed.
    */
@@ -250,14 +270,22 @@ export class Session {
     // If this session's context is read-only and the destination is one of its own endpoints, the
     // new client must refuse writes too.
     const guard = this.endpoints.includes(endpoint) ? limits.guard : undefined;
-    return this.#open({ ...limits, ...access, guard, endpoints: [endpoint] });
+    return this.#open({
+      ...limits,
+      ...access,
+      guard,
+      namedTwice: undefined,
+      endpoints: [endpoint],
+    });
   }
 
   async #open(
-    options: InternalClientOptions & { readonly endpoints: readonly string[] },
+    { namedTwice, ...wanted }: InternalClientOptions & SharedOptions & Endpoints,
     exitCode: number = ExitCode.BadConnection,
   ): Promise<Client> {
     try {
+      const endpoints = await namedTwice?.checked(wanted, () => this.deadline());
+      const options = { ...wanted, endpoints: endpoints ?? wanted.endpoints };
       const shared = this.#sharedClients?.get(options);
       const client = shared ?? new Client(options);
       this.#clients.set(client, options.endpoints);
@@ -312,6 +340,52 @@ export class Session {
     this.#clients.clear();
     for (const session of this.#others.values()) session.close();
   }
+}
+
+/** Completes the flags from the context and the static pod that they name. */
+async function complete(
+  target: EnvironmentTarget,
+  terminal: Terminal,
+): Promise<{ readonly flags: GlobalValues; readonly context: AppliedContext | undefined }> {
+  const { values, given } = target;
+  // The flags are declared in GLOBAL_FLAGS, so the values have these types.
+  const flags = values as unknown as GlobalValues;
+  const isNamed = given.has('context') || contextIn(flags.endpoints) !== undefined;
+  const context = isNamed
+    ? await (await import('./apply-context.js')).applyContext(target, terminal)
+    : undefined;
+  if (flags.kubeadm || given.has('static-pod')) {
+    const { applyStaticPod } = await import('./static-pod.js');
+    await applyStaticPod(target, given.has('static-pod') ? flags['static-pod'] : undefined);
+  }
+  return { flags, context };
+}
+
+/**
+ * Returns the check that is needed if variables say where the cluster is, and so do etcdkit's own
+ * flags. `--endpoints` is different: it is typed in the same line, and replaces only the address.
+ * @param target the flags with the values of the variables
+ */
+async function namedTwice(
+  typed: SessionOptions,
+  target: EnvironmentTarget,
+): Promise<NamedTwice | undefined> {
+  const isOn = (name: string): boolean => target.given.has(name) && Boolean(target.values[name]);
+  const flags = ['context', 'kubeadm', 'static-pod'].filter(
+    (name) => typed.given.has(name) && isOn(name),
+  );
+  const variables = ADDRESS_FLAGS.filter((name) => !typed.given.has(name) && isOn(name));
+  if (flags.length === 0 || variables.length === 0) return undefined;
+  const endpointsOf = async (source: Pick<SessionOptions, 'values' | 'given'>) => {
+    const copy = { ...target, values: { ...source.values }, given: new Set(source.given) };
+    const completed = await complete(copy, typed.terminal);
+    return (await discover(completed.flags, typed.terminal)).endpoints;
+  };
+  const { NamedTwice } = await import('./named-twice.js');
+  return new NamedTwice(
+    { names: variables.map(variableOf), endpoints: await endpointsOf(target) },
+    { names: flags, endpoints: await endpointsOf(typed) },
+  );
 }
 
 /** Returns NAME if the endpoints are just `context:NAME`. */
