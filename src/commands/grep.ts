@@ -121,7 +121,6 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
       isLiteral: flags['fixed-strings'],
       ignoresCase: flags['ignore-case'],
       within: flags['keys-only'] ? 'keys' : flags['values-only'] ? 'values' : 'both',
-      onUnsearched: (reason) => printer.unsearched[reason]++,
       onProgress: keyProgress(terminal, format),
       onNotice: noticesOn(terminal),
     });

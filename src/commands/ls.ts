@@ -18,9 +18,16 @@ import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { levelQuestion } from '../tools/read/level-question.js';
 
+/** The default of `--limit` for a person. A script gets all entries. */
+const SHOWN_ENTRIES = 1000;
+
 const FLAGS = {
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
-  limit: valueFlag('uint', '1000', 'maximum number of entries (0 to show all)'),
+  limit: valueFlag(
+    'uint',
+    '0',
+    `maximum number of entries; 0 shows all (default on a terminal: ${SHOWN_ENTRIES})`,
+  ),
   exact: boolFlag('fetch all values from a cluster, so that no size is an estimate'),
   ...PREFIX_SWITCH,
   ...LISTING_FLAGS,
@@ -61,13 +68,15 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
     const reading = { readsChanges: since !== undefined };
     const { request, wanted } = await stateRequest(names, { terminal, flags, format }, reading);
     const prefix = argumentBytes(typed);
+    const isForPerson = format === 'simple' && terminal.outIsTerminal === true;
+    const limit = isForPerson && !input.given.has('limit') ? SHOWN_ENTRIES : Number(flags.limit);
     const question = levelQuestion({
       prefix: keyText(prefix),
       separator: keyText(argumentBytes(flags.separator)),
       wanted,
       since,
       exact: flags.exact,
-      limit: Number(flags.limit) || Number.POSITIVE_INFINITY,
+      limit: limit || Number.POSITIVE_INFINITY,
       onProgress: keyProgress(terminal, format),
       onNotice: noticesOn(terminal),
     });

@@ -7,6 +7,7 @@ import type { ReadResult } from '../../tools/read/read.js';
 import { restoreText } from '../../tools/read/restore-text.js';
 import type { OriginalChange } from '../../tools/sources/change-origins.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
+import { spanText } from '../../tools/sources/gaps.js';
 import type { Restore } from '../../tools/sources/lineage.js';
 import { extendDecoding, hidesBookkeeping } from '../decoding/decode-flags.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
@@ -39,7 +40,7 @@ interface HistoryPrinterOptions extends HistoryArguments {
 
 /**
  * Prints the answer of `history` change by change, and a last line that says which revisions were
- * read and which are compacted or missing. `ActionPrinter` uses it for that last line.
+ * read. `ActionPrinter` uses it for that last line.
  */
 export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummary> {
   readonly #options: HistoryPrinterOptions;
@@ -111,6 +112,10 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
     });
   }
 
+  get #hasStart(): boolean {
+    return (this.#options.first ?? this.#options.period.since) !== undefined;
+  }
+
   /** Whether the history was read up to the last revision of the source. */
   get #isToEnd(): boolean {
     const { end, period } = this.#options;
@@ -148,12 +153,8 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
    */
   #noChanges({ summary, completeness }: ReadResult<HistorySummary>): string {
     if (completeness.has('stale-database')) return 'no change is known';
-    const isPartial = completeness.has(
-      'stale-end',
-      'missing-in-log',
-      'unconfirmed',
-      'lost-changes',
-    );
+    const isCompacted = summary.compacted > 1 && !this.#hasStart;
+    const isPartial = isCompacted || completeness.shortfalls.length > 0;
     // For a single key, an empty list is proof even if some revisions are missing. A put in those
     // revisions would have left a value with its revision, and that value would have been listed.
     // This does not hold for a deletion, which leaves no value, nor if a period limits the list.
@@ -226,16 +227,19 @@ function restoreRecord(restore: Restore): PlainValue {
 }
 
 function endText(
-  { count, revision, compacted, readFrom, gaps, restores }: HistorySummary,
+  { count, revision, compacted, isCompactionReported, readFrom, gaps, restores }: HistorySummary,
   deletions: readonly DeletionReport[],
   none: string,
 ): string {
-  const gapLines = gaps.map(({ from, to, hasDeletion }) => {
-    const which = from === to ? `revision ${from} is` : `revisions ${from} to ${to} are`;
-    return `${which} in no backup${hasDeletion ? '; the key was deleted then' : ''}\n`;
-  });
+  // What is lost is said by the shortfalls.
+  const gapLines = gaps.flatMap((gap) =>
+    gap.hasDeletion ? `the key was deleted within ${spanText(gap)}\n` : [],
+  );
   const changes = count === 0 ? none : counted(count, 'change');
-  const lost = compacted === 0 ? '' : `; those before revision ${compacted} are compacted`;
+  const lost =
+    compacted === 0 || isCompactionReported
+      ? ''
+      : `; those before revision ${compacted} are compacted`;
   const gone = readFrom ? `; those before revision ${readFrom} were not read` : lost;
   const namespaces = deletions.map(({ text }) => text).join('');
   const restoreLines = restores.map((restore) => `${restoreText(restore)}\n`);

@@ -6,7 +6,6 @@ import type { SearchSummary } from '../../tools/read/search-question.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { keyFields, type RecordFormat, recordText } from '../output/key-records.js';
 import { mapped, writeOutput } from '../output/output.js';
-import { unsearchedLines } from '../output/unsearched.js';
 import type { AnswerPrinter } from '../sources/open-keys.js';
 
 interface Layout {
@@ -18,11 +17,6 @@ interface Layout {
 
 /** Prints the answer of `grep`. */
 export class SearchPrinter implements AnswerPrinter<readonly SearchMatch[], SearchSummary> {
-  /**
-   * Counts the values whose contents could not be searched: hidden Secrets, and encrypted values.
-   * The caller raises these counts, and `end` reports them.
-   */
-  readonly unsearched = { secret: 0, encrypted: 0 };
   readonly #terminal: Terminal;
   readonly #textOf: (match: SearchMatch) => string;
 
@@ -34,10 +28,6 @@ export class SearchPrinter implements AnswerPrinter<readonly SearchMatch[], Sear
 
   part(matches: readonly SearchMatch[]): Promise<void> {
     return writeOutput(this.#terminal, mapped(matches, this.#textOf));
-  }
-
-  async end(): Promise<void> {
-    for (const line of unsearchedLines(this.unsearched)) this.#terminal.error(`${line}\n`);
   }
 }
 

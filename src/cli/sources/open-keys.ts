@@ -5,10 +5,11 @@
  */
 
 import { shellWord } from '../../base/shell-word.js';
-import { requireNoShortfall } from '../../base/shortfall.js';
+import { orderedShortfalls, requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
 import { diagnosesOf } from '../../client/errors.js';
 import type { DecryptionKeys } from '../../tools/encryption/encryption-keys.js';
 import { type Question, type ReadResult, read } from '../../tools/read/read.js';
+import { obstaclesOf } from '../../tools/sources/abilities.js';
 import { Completeness } from '../../tools/sources/completeness.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
 import {
@@ -117,8 +118,7 @@ async function withSources<const Requests extends KeysRequests, Summary>(
         keys.push(await source.keys({ scope, onProgress: onProgress ?? showLine }));
       }
       const { summary, completeness } = await work(keys as SourcesOf<Requests>).catch(
-        (error: unknown) =>
-          failAfterShortfalls(error, Completeness.soFar(...keys).shortfalls, terminal),
+        (error: unknown) => failAfterShortfalls(error, explanationsOf(keys), terminal),
       );
       requireNoShortfall(completeness.shortfalls);
       return summary;
@@ -135,6 +135,11 @@ async function withSources<const Requests extends KeysRequests, Summary>(
   } finally {
     for (const source of sources) await source.close();
   }
+}
+
+/** Returns what may explain an error: a revision or a time may be in backups that are left out. */
+function explanationsOf(sources: readonly KeySource[]): Shortfall[] {
+  return orderedShortfalls(sources.flatMap((each) => [...each.shortfalls(), ...obstaclesOf(each)]));
 }
 
 /**

@@ -5,7 +5,6 @@ import { searchQuestion } from '../../tools/read/search-question.js';
 import { requireKnownKey } from '../../tools/sources/gaps.js';
 import { keyAt, prefixRange } from '../../tools/sources/source.js';
 import { leaseId } from '../output/go-text.js';
-import { unsearchedLines } from '../output/unsearched.js';
 import type { DeletedKeys, KeyState, Level, SearchResult } from './page/api.js';
 import type { Query } from './page/query.js';
 import { revisionOf, type ShownSource } from './shown-source.js';
@@ -72,7 +71,6 @@ export async function search(
   query: Query,
   signal: AbortSignal,
 ): Promise<SearchResult> {
-  const unsearched = { secret: 0, encrypted: 0 };
   const revision = revisionOf(query.rev);
   const question = searchQuestion({
     pattern: keyBytes(query.q ?? '').toString(),
@@ -82,23 +80,24 @@ export async function search(
     wanted: { state: { revision } },
     searchesHistory: query.past !== undefined,
     decoding: source.decoding,
-    onUnsearched: (reason) => unsearched[reason]++,
+    // Anybody with the URL chooses the pattern.
+    skipsSecrets: true,
     signal,
   });
   const matches: SearchResult['matches'][number][] = [];
   const reading = read([source.keys], question);
   for await (const batch of reading) {
     for (const { keyValue, lines } of batch) {
-      if (matches.length === MAX_MATCHES)
-        return { matches, hasMore: true, notes: unsearchedLines(unsearched) };
+      if (matches.length === MAX_MATCHES) return { matches, hasMore: true, notes: [] };
       const texts = lines.slice(0, MATCH_LINES).map(({ text }) => text.trim());
       matches.push({ key: keyText(keyValue.key), revision: keyValue.modRevision, lines: texts });
     }
   }
-  // Only compacted or missing revisions are reported here. Other shortfalls, such as a damaged
-  // file, concern the whole source, and are shown at the top of the page.
-  const lost = (await reading.result()).completeness.texts('lost-changes');
-  return { matches, hasMore: false, notes: [...unsearchedLines(unsearched), ...lost] };
+  // The source's own shortfalls, such as a damaged file, are shown at the top of the page.
+  const notes = (await reading.result()).completeness.shortfalls
+    .filter(({ kind }) => ['lost-changes', 'left-out', 'unread'].includes(kind))
+    .map(({ text, hint }) => (hint === undefined ? text : `${text}; ${hint}`));
+  return { matches, hasMore: false, notes };
 }
 
 export async function keyState(source: ShownSource, query: Query): Promise<KeyState> {

@@ -1,4 +1,5 @@
 import { isEtcdError } from '../../protocol/proto/errors.js';
+import { obstaclesOf } from '../../tools/sources/abilities.js';
 import { Completeness } from '../../tools/sources/completeness.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
 import { callFailure, type Session } from '../frame/connection/session.js';
@@ -116,7 +117,7 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
   if (revisions !== undefined && source.timesVersion > 0) void source.readTimes();
   // This does not wait for the check of a file's hash. The page asks again and again, and gets the
   // result later.
-  const completeness = Completeness.soFar(keys);
+  const completeness = new Completeness([...keys.shortfalls(), ...obstaclesOf(keys)]);
   return {
     name: keys.name,
     kind,
@@ -127,7 +128,13 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
     mayHaveOlder: source.mayHaveOlder,
     failure,
     damage: completeness.texts('damaged-file'),
-    missing: completeness.texts('stale-end', 'unusable-backup', 'missing-in-log', 'stale-database'),
+    missing: completeness.texts(
+      'stale-end',
+      'unusable-backup',
+      'missing-in-log',
+      'stale-database',
+      'unread',
+    ),
     notices: [
       ...notices,
       ...completeness.texts('unconfirmed'),

@@ -76,19 +76,26 @@ export function decodeValue(
   options: DecodeOptions = {},
 ): DecodedValue | undefined {
   if (!FIRST_BYTES.includes(value[0])) return undefined;
-  const hasSecretKey = SECRET_KEY.test(Buffer.from(key).toString('latin1'));
+  const hasSecretKey = isSecretKey(key);
   const encryption = encryptionOf(value);
   const decoded =
     encryption === undefined
       ? decode(value, hasSecretKey, options)
       : decodeEncrypted(key, value, encryption, options, hasSecretKey);
   if (decoded === undefined || options.showSecrets === true) return decoded;
-  const { kind, storage, object } = decoded;
-  const isSecret = storage !== 'encrypted' && (kind === 'Secret' || hasSecretKey);
-  if (!isSecret) return decoded;
+  if (!isSecret(key, decoded)) return decoded;
   const earlier =
     options.earlier && decodeValue(key, options.earlier, { ...options, showSecrets: true });
-  return { ...decoded, object: withoutContents(object, earlier?.object) };
+  return { ...decoded, object: withoutContents(decoded.object, earlier?.object) };
+}
+
+/** Whether the contents of a value are hidden without `showSecrets`. */
+export function isSecret(key: Uint8Array, { kind, storage }: DecodedValue): boolean {
+  return storage !== 'encrypted' && (kind === 'Secret' || isSecretKey(key));
+}
+
+function isSecretKey(key: Uint8Array): boolean {
+  return SECRET_KEY.test(Buffer.from(key).toString('latin1'));
 }
 
 function decode(

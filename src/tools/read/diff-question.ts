@@ -14,7 +14,7 @@ import {
   SelectionMatches,
 } from '../decoding/selection-matches.js';
 import { findMatches, selectKeys } from '../sources/selected-objects.js';
-import { prefixRange, type SourceRange } from '../sources/source.js';
+import { type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
 import {
   type ContentDifference,
   type SourceState,
@@ -22,6 +22,7 @@ import {
 } from '../sources/source-diff.js';
 import { chosenStateOf, type TimeOptions, type WantedState } from '../sources/time/time-report.js';
 import type { Question } from './read.js';
+import { TimeDoubts } from './time-doubts.js';
 
 /**
  * Progress is reported as the number of differences found. Their total is not known, and is given
@@ -58,9 +59,18 @@ export function diffQuestion(
   const times = { decoding, registryPrefix: selection?.registryPrefix, onNotice };
   return {
     scope,
-    async *answer([first, second = first]) {
-      const before = await chosenStateOf(first, options.before, times);
-      const after = await chosenStateOf(second, options.after, times);
+    async *answer([first, second = first], report) {
+      const stateOf = async (source: KeySource, wanted: WantedState): Promise<SourceState> => {
+        const doubts = new TimeDoubts();
+        const { onEstimate } = doubts;
+        const state = await chosenStateOf(source, wanted, { ...times, onEstimate });
+        const range = options.isOneKey ? { key: scope.key, rangeEnd: EMPTY_BYTES } : scope;
+        for (const each of await doubts.shortfalls(source, { range, selection, decoding }))
+          report(each);
+        return state;
+      };
+      const before = await stateOf(first, options.before);
+      const after = await stateOf(second, options.after);
       const counts = { added: 0, removed: 0, changed: 0 };
       for await (const batch of diffStates(before, after, options)) {
         for (const { kind } of batch) counts[kind]++;

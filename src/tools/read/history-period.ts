@@ -3,10 +3,9 @@
  * the time of a revision may be known only within bounds. The range includes every revision that
  * may lie in the period. This file is loaded only if times are needed.
  */
-import { hasLog, isExtensible, isJoined } from '../sources/abilities.js';
+import { isExtensible } from '../sources/abilities.js';
 import { reachBack } from '../sources/gaps.js';
 import type { KeySource, RevisionSpan } from '../sources/source.js';
-import { boundsText } from '../sources/time/choose-revision.js';
 import type { Chronology } from '../sources/time/chronology.js';
 import type { Moment } from '../sources/time/moment.js';
 import { type TimeOptions, TimeReport } from '../sources/time/time-report.js';
@@ -36,11 +35,14 @@ export async function revisionsOf(
   source: KeySource,
   limits: { readonly from: number; readonly to: number | undefined },
 ): Promise<PeriodRevisions> {
-  const { since, until, onNotice } = period;
+  const { since, until } = period;
   if (since === undefined) await reachBack(source, limits.from);
   const listed = { since: since?.millis, until: until?.millis };
   const revisions = { from: limits.from, to: limits.to ?? Number.POSITIVE_INFINITY };
-  const times = await TimeReport.of(source, { ...period, listed, revisions }, since, until);
+  // Each change is listed with the bounds of its time, so the answer itself shows what is in doubt.
+  const onEstimate = (): void => {};
+  const how = { ...period, listed, revisions, onEstimate };
+  const times = await TimeReport.of(source, how, since, until);
   const { chronology } = times.chooser;
   const { compacted } = await source.revisions();
   times.tellNotes();
@@ -50,11 +52,6 @@ export async function revisionsOf(
   if (until && isCompacted(until)) times.state(until);
   const after = since && (isCompacted(since) ? 1 : times.around(since, '--since').low);
   const last = until ? times.around(until, '--until').high : chronology.current;
-  if (after !== undefined && after < compacted) {
-    const when = boundsText(chronology.boundsOf(compacted));
-    const gone = `the changes up to revision ${compacted}, made ${when}, are compacted`;
-    onNotice?.(`Warning: ${gone}; ${whereOlderChangesAre(source)}`);
-  }
   // A source with a write-ahead log or backups may know the times of revisions whose changes it
   // cannot read. If the period begins among those, `keptFrom` asks for what is left of them: the
   // last put of each key. `low` is the last revision that was certainly made before the period. If
@@ -66,11 +63,4 @@ export async function revisionsOf(
     from: Math.max(limits.from, after === undefined ? 0 : after + 1),
     to: Math.min(limits.to ?? last, last),
   };
-}
-
-function whereOlderChangesAre(source: KeySource): string {
-  if (hasLog(source)) return '"wal grep" may find their requests, and another --from adds backups';
-  return isJoined(source)
-    ? 'no source reaches further back'
-    : '--from reads backups or a data directory';
 }

@@ -3,13 +3,15 @@
  * `history.ts` reads the changes. This file adds their times, and reports the revisions whose
  * changes no source has. `read.ts` explains questions.
  */
-import { hasLog, isJoined } from '../sources/abilities.js';
+import type { Shortfall } from '../../base/shortfall.js';
+import { hasLog, isJoined, obstaclesOf } from '../sources/abilities.js';
 import type { OriginalChange } from '../sources/change-origins.js';
 import { reachBack, spanText } from '../sources/gaps.js';
 import type { Restore } from '../sources/lineage.js';
 import { recentStarts } from '../sources/recent-windows.js';
 import { restoresIn, timelineFlags } from '../sources/restores.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
+import { boundsText } from '../sources/time/choose-revision.js';
 import type { Chronology } from '../sources/time/chronology.js';
 import { type HistoryOptions, HistoryReader } from './history.js';
 import type { HistoryPeriod } from './history-period.js';
@@ -51,6 +53,8 @@ export interface HistoryBatch {
 
 export interface HistorySummary
   extends Readonly<Pick<HistoryReader, 'count' | 'revision' | 'compacted' | 'gaps'>> {
+  /** Whether compacted changes were asked for, so that a shortfall tells of them. */
+  readonly isCompactionReported: boolean;
   /** Set if the changes before this revision were not read, see `areEnough`. */
   readonly readFrom: number | undefined;
   readonly deletedNamespaces: ObjectHistory['deletions'];
@@ -76,8 +80,11 @@ export function historyQuestion(
     async *answer([source], report) {
       const { span, reader, batches, isCut } = await chooseReading(source, options);
       yield* batches;
-      for (const text of await lostChanges(source, reader, span.from))
-        report({ kind: 'lost-changes', text });
+      const compaction = isCut ? undefined : lostByCompaction(source, reader, span, options);
+      for (const each of [compaction ?? [], await lostChanges(source, reader, span.from)].flat())
+        report(each);
+      // Whatever was opened so far was needed, if only for the times and users of the changes.
+      for (const each of obstaclesOf(source)) if (each.kind === 'unread') report(each);
       const { count, revision, compacted, gaps, objects } = reader;
       const flags = options.namesTimeline && count > 0 ? await timelineFlags(source) : [];
       // The backups may have been opened only now, and may know of a restore in these revisions.
@@ -87,6 +94,7 @@ export function historyQuestion(
         revision,
         compacted,
         gaps,
+        isCompactionReported: compaction !== undefined,
         readFrom: isCut ? span.from : undefined,
         restores: restoresIn(source, { from: span.from, to: revision }),
         timelineFlags: flags,
@@ -162,20 +170,41 @@ function onceEach(onNotice: HistoryPeriod['onNotice']): HistoryPeriod['onNotice'
   };
 }
 
-/** Returns a line for each range of revisions, from `from` on, whose changes no source has. */
+/** Without a start, the user has asked for the history that is left, unless it ends before that. */
+function lostByCompaction(
+  source: KeySource,
+  { compacted, revision, isUnchangedWhileCompacted }: HistoryReader,
+  { from, chronology }: ReadSpan,
+  { to, period }: HistoryQuestionOptions,
+): Shortfall | undefined {
+  const isAsked = from > 0 || ((to ?? period?.until) !== undefined && revision < compacted);
+  // Revision 1 is the empty store.
+  if (!isAsked || Math.max(2, from) > compacted || isUnchangedWhileCompacted) return undefined;
+  const when = period?.since && chronology && boundsText(chronology.boundsOf(compacted));
+  const text = `the changes up to revision ${compacted}${when ? `, made ${when},` : ''} are compacted`;
+  return { kind: 'lost-changes', text, hint: whereOlderChangesAre(source) };
+}
+
+function whereOlderChangesAre(source: KeySource): string {
+  if (hasLog(source)) return '"wal grep" may find their requests, and another --from adds backups';
+  return isJoined(source)
+    ? 'no source reaches further back'
+    : '--from reads backups or a data directory';
+}
+
+/** Returns a shortfall for each later range of revisions whose changes no source has. */
 async function lostChanges(
   source: KeySource,
-  { compacted, gaps }: HistoryReader,
+  { gaps }: HistoryReader,
   from: number,
-): Promise<string[]> {
-  const lines = gaps.map((gap) => `the changes of ${spanText(gap)} are in no backup`);
-  // Revision 1 is the empty store.
-  if (Math.max(2, from) <= compacted)
-    lines.unshift(`the changes up to revision ${compacted} are compacted`);
+): Promise<Shortfall[]> {
+  const lines = gaps
+    .filter(({ mayHideChanges }) => mayHideChanges)
+    .map((gap) => `the changes of ${spanText(gap)} are in no backup`);
   // Backups alone cannot tell what the cluster did after the last of them, so say where they end.
   if (source.kind !== 'cluster' && isJoined(source)) {
     const { current } = await source.revisions();
     if (from > current) lines.push(`the backups end with revision ${current}`);
   }
-  return lines;
+  return lines.map((text) => ({ kind: 'lost-changes', text }));
 }

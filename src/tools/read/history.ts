@@ -5,7 +5,7 @@ import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { isJoined, partsIn } from '../sources/abilities.js';
 import { type OriginalChange, withOrigins } from '../sources/change-origins.js';
-import { clipped, knownKey, reachBack } from '../sources/gaps.js';
+import { clipped, knownKey, lossesIn, reachBack } from '../sources/gaps.js';
 import { type HistoryRequest, type KeyChange, keyHistory } from '../sources/key-history.js';
 import type { KeySource, RevisionSpan, SourceRange, SourceRevisions } from '../sources/source.js';
 import { ObjectHistory } from './object-history.js';
@@ -33,6 +33,8 @@ interface HistoryGap extends RevisionSpan {
    * them, and so was deleted somewhere among them.
    */
   readonly hasDeletion: boolean;
+  /** False if the versions of a single key before and after them show that none is missing. */
+  readonly mayHideChanges: boolean;
 }
 
 /**
@@ -47,12 +49,16 @@ export class HistoryReader {
   /** The changes up to this revision are gone. */
   compacted = 0;
   gaps: readonly HistoryGap[] = [];
+  /** Whether a single key is known to have had no change in the compacted revisions that are wanted. */
+  isUnchangedWhileCompacted = false;
   /** Set if Kubernetes objects are selected. */
   readonly objects: ObjectHistory | undefined;
   readonly #options: HistoryOptions;
   readonly #isOneKey: boolean;
   /** The last revisions of the gaps in which the single key was deleted. */
   readonly #deletedBy = new Set<number>();
+  /** The last revisions of the gaps that hide no change of the single key. */
+  readonly #bridged = new Set<number>();
 
   constructor(options: HistoryOptions) {
     const { range, selection, decoding = {} } = options;
@@ -98,7 +104,12 @@ export class HistoryReader {
       const lostEnd = { from: last + 1, to: total, isGap: true, isLive: false };
       this.gaps = clipped([...parts.filter(({ isSkipped }) => !isSkipped), lostEnd], from, total)
         .filter(({ isGap }) => isGap)
-        .map((gap) => ({ from: gap.from, to: gap.to, hasDeletion: this.#deletedBy.has(gap.to) }));
+        .map((gap) => ({
+          from: gap.from,
+          to: gap.to,
+          hasDeletion: this.#deletedBy.has(gap.to),
+          mayHideChanges: !this.#bridged.has(gap.to),
+        }));
     } finally {
       onProgress?.({ ...progress, isLast: true });
     }
@@ -118,6 +129,7 @@ export class HistoryReader {
     const kept = hasKeptValue ? await knownKey(source, range.key, compacted) : undefined;
     if (kept && kept.modRevision >= from && kept.modRevision <= to)
       yield [{ isDelete: false, keyValue: kept, previous: undefined }];
+    this.isUnchangedWhileCompacted = kept !== undefined && kept.modRevision < from;
     const request = {
       range,
       from: Math.max(from, compacted + 1),
@@ -126,6 +138,7 @@ export class HistoryReader {
       knownVersion: kept,
       acceptsLoss: true,
     };
+    const gaps = this.#isOneKey ? lossesIn(revisions, from, to) : [];
     const batches =
       this.objects?.changes(source, request, revisions) ?? keyHistory(source, request, revisions);
     for await (const changes of batches) {
@@ -138,6 +151,23 @@ export class HistoryReader {
         : undefined;
       if (hidden === undefined) yield changes;
       else this.#deletedBy.add(hidden.keyValue.modRevision);
+      for (const change of gaps.length > 0 ? changes : []) this.#bridge(gaps, unbrokenSpan(change));
     }
+    const last = gaps.length > 0 ? await knownKey(source, range.key, to) : undefined;
+    if (last !== undefined) this.#bridge(gaps, { from: last.modRevision + 1, to });
   }
+
+  #bridge(gaps: readonly RevisionSpan[], known: RevisionSpan | undefined): void {
+    for (const { from, to } of gaps)
+      if (known !== undefined && known.from <= from && to <= known.to) this.#bridged.add(to);
+  }
+}
+
+/** Returns the revisions in which a put is its key's only change, if the versions prove that. */
+function unbrokenSpan({ isDelete, keyValue, previous, gap }: KeyChange): RevisionSpan | undefined {
+  const isNext =
+    previous?.createRevision === keyValue.createRevision &&
+    previous.version + 1 === keyValue.version;
+  if (isDelete || !isNext) return undefined;
+  return { from: previous.modRevision + 1, to: gap?.to ?? keyValue.modRevision };
 }

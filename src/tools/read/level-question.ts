@@ -14,6 +14,7 @@ import {
 } from '../sources/time/time-report.js';
 import { type LevelEntry, type LevelOptions, listLevel } from './list-level.js';
 import type { Question } from './read.js';
+import { TimeDoubts } from './time-doubts.js';
 
 /** Number of entries that are held in memory. */
 const BATCH_ENTRIES = 10_000;
@@ -41,11 +42,14 @@ export function levelQuestion(
   options: LevelQuestionOptions,
 ): Question<readonly LevelEntry[], LevelSummary> {
   const { prefix = '', wanted, since, onNotice } = options;
+  const range = prefixRange(keyBytes(prefix));
   return {
-    scope: prefixRange(keyBytes(prefix)),
-    async *answer([source]) {
-      let revision = await pastRevision(source, wanted, { onNotice });
-      const minModRevision = await firstRevision(source, since, { onNotice });
+    scope: range,
+    async *answer([source], report) {
+      const doubts = new TimeDoubts();
+      const times = { onNotice, onEstimate: doubts.onEstimate };
+      let revision = await pastRevision(source, wanted, times);
+      const minModRevision = await firstRevision(source, since, times);
       const sum = { entries: 0, keys: 0 };
       let from: string | undefined;
       do {
@@ -54,6 +58,7 @@ export function levelQuestion(
           ...options,
           revision,
           minModRevision,
+          onCounted: doubts.onListed,
           from,
           limit,
         });
@@ -62,6 +67,7 @@ export function levelQuestion(
         sum.entries += level.entries.length;
         for (const { keys } of level.entries) sum.keys += keys;
       } while (from !== undefined && sum.entries < options.limit);
+      for (const each of await doubts.shortfalls(source, { range })) report(each);
       return { ...sum, revision, more: from !== undefined };
     },
   };

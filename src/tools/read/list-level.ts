@@ -37,6 +37,8 @@ export interface LevelOptions extends OperationOptions {
   readonly revision?: number | undefined;
   /** Leaves out the keys that were last written before this revision. */
   readonly minModRevision?: number | undefined;
+  /** With `minModRevision`: is told of each key that is counted. */
+  readonly onCounted?: ((key: { readonly modRevision: number }) => void) | undefined;
   /**
    * The name at which the entries begin. To continue a listing, pass the `next` of its last result.
    */
@@ -135,6 +137,7 @@ async function listFile(
   for await (const each of source.summaries(range, revision)) {
     if (each.modRevision < (options.minModRevision ?? 0)) continue;
     if (!tally.add(each.key, each.valueBytes, each)) break;
+    options.onCounted?.(each);
     if (tally.keys % REPORT_KEYS === 0) report(tally.keys, 0);
   }
   return tally.level(revision);

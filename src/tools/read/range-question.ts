@@ -25,6 +25,7 @@ import { type SourceState, stateOf } from '../sources/source-diff.js';
 import type { Moment } from '../sources/time/moment.js';
 import { type TimeOptions, TimeReport } from '../sources/time/time-report.js';
 import type { Question } from './read.js';
+import { TimeDoubts } from './time-doubts.js';
 
 /** The calls to the source's cluster, if it has one. */
 export interface RangeServer {
@@ -61,8 +62,9 @@ export function rangeQuestion(options: RangeQuestionOptions): Question<RangeResp
   const { scope, selection, server } = options;
   return {
     scope,
-    async *answer([source]) {
-      const request = await timedRequest(source, options);
+    async *answer([source], report) {
+      const doubts = new TimeDoubts();
+      const request = await timedRequest(source, options, doubts);
       const isLive = source.kind === 'cluster';
       const header = isLive ? await server.header() : await headerOfFile(source);
       const served =
@@ -71,7 +73,14 @@ export function rangeQuestion(options: RangeQuestionOptions): Question<RangeResp
       // Without an order, a server sorts only the first keys by name (`fetchLimitOf`). All keys are
       // read here anyway, so the limit applies to the sorted whole.
       const sorted = { ...request, sortOrder: request.sortOrder || SortOrder.ASCEND };
-      yield served ?? { header, ...(await answerRange(keysOf(state, request, options), sorted)) };
+      const response = served ?? {
+        header,
+        ...(await answerRange(keysOf(state, request, options), sorted)),
+      };
+      yield response;
+      for (const keyValue of response.kvs) doubts.onListed(keyValue);
+      const asked = { range: scope, selection, decoding: options.decoding };
+      for (const each of await doubts.shortfalls(source, asked)) report(each);
     },
   };
 }
@@ -129,11 +138,12 @@ async function* pagedKeys(read: ReadRange, request: RangeRequest): AsyncGenerato
 async function timedRequest(
   source: KeySource,
   options: RangeQuestionOptions,
+  { onEstimate }: TimeDoubts,
 ): Promise<RangeRequest> {
   const { moment, since, until, decoding, selection, onNotice } = options;
   const request = { ...options.request };
   if (!(moment ?? since ?? until)) return request;
-  const how = { decoding, registryPrefix: selection?.registryPrefix, onNotice };
+  const how = { decoding, registryPrefix: selection?.registryPrefix, onNotice, onEstimate };
   const times = await TimeReport.of(source, how, moment, since, until);
   if (moment) request.revision = await times.actualState(source, moment);
   if (since) request.minModRevision = times.around(since, '--since').low + 1;

@@ -8,7 +8,12 @@ import type { OperationOptions } from '../../base/operation.js';
 import { isPlainList, isPlainObject, type PlainValue, plainJson } from '../../base/plain-value.js';
 import { plainText, shownKey } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
+import {
+  type DecodedValue,
+  type DecodeOptions,
+  decodeValue,
+  isSecret,
+} from '../decoding/decode-value.js';
 import { reachBack } from '../sources/gaps.js';
 import { narrowPages } from '../sources/narrow-pages.js';
 import { ALL_KEYS, type KeySource, type SourceRange } from '../sources/source.js';
@@ -36,8 +41,27 @@ export interface SearchOptions extends PatternOptions, OperationOptions {
   readonly decoding?: DecodeOptions | undefined;
   /** Limits the search to some keys or versions. */
   readonly isWanted?: ((keyValue: KeyValue) => boolean) | undefined;
-  /** Is told about each value whose contents could not be searched. */
-  readonly onUnsearched?: ((reason: 'secret' | 'encrypted') => void) | undefined;
+  /**
+   * Whether the hidden contents of Secrets stay unsearched. Otherwise a match in them is reported
+   * without its line, which still lets whoever chooses the patterns guess them.
+   */
+  readonly skipsSecrets?: boolean | undefined;
+  /** Is told about each value whose contents are not searched. */
+  readonly onUnsearched?: ((value: UnsearchedValue) => void) | undefined;
+}
+
+export interface UnsearchedValue {
+  readonly reason: 'secret' | 'encrypted';
+  readonly keyValue: KeyValue;
+  /** Why it was not decrypted. */
+  readonly detail?: string | undefined;
+}
+
+interface ValueText {
+  /** The lines that may be printed. */
+  readonly shown: string;
+  /** All that is searched, if that is more. */
+  readonly whole?: string;
 }
 
 interface MatchedLine {
@@ -76,12 +100,12 @@ export async function* searchKeys(
   const { within = 'both', isWanted, signal, onProgress } = options;
   const pattern = compilePattern(options);
   const progress = { step: 'searching', done: 0, total: 0, isLast: false };
-  const matchOf = ([keyValue, text]: readonly [KeyValue, string | undefined]):
+  const matchOf = ([keyValue, text]: readonly [KeyValue, ValueText | undefined]):
     | SearchMatch
     | undefined => {
     pattern.lastIndex = 0;
     const inKey = within !== 'values' && pattern.test(keyValue.key.toString());
-    const found = text === undefined ? undefined : matchedLines(pattern, text);
+    const found = text && shownMatches(pattern, text);
     if (!inKey && found === undefined) return undefined;
     return { keyValue, inKey, lines: [], moreLines: 0, ...found };
   };
@@ -146,17 +170,31 @@ async function* versionsOf(source: KeySource, options: SearchOptions): AsyncGene
 }
 
 /** Returns the text in which a value is searched. */
-function textOf({ key, value }: KeyValue, options: SearchOptions): string | undefined {
-  const { decoding = {}, onUnsearched } = options;
+function textOf(keyValue: KeyValue, options: SearchOptions): ValueText | undefined {
+  const { key, value } = keyValue;
+  const { decoding = {}, skipsSecrets, onUnsearched } = options;
   const decoded = decodeValue(key, value, decoding);
-  if (decoded === undefined) return value.toString();
-  if (decoded.storage === 'encrypted') return void onUnsearched?.('encrypted');
-  const isSecret = decoded.kind === 'Secret';
-  if (isSecret && !decoding.showSecrets) onUnsearched?.('secret');
+  if (decoded === undefined) return { shown: value.toString() };
+  if (decoded.storage === 'encrypted')
+    return void onUnsearched?.({ reason: 'encrypted', keyValue, detail: decoded.notDecrypted });
+  const isHidden = isSecret(key, decoded) && !decoding.showSecrets;
+  const shown = fieldLines(decoded, !isHidden);
+  if (isHidden && skipsSecrets) {
+    onUnsearched?.({ reason: 'secret', keyValue });
+    return { shown };
+  }
+  const open = isHidden ? decodeValue(key, value, { ...decoding, showSecrets: true }) : undefined;
+  const fields = open && fieldLines(open, true);
+  // The bytes after the damage are in no field.
+  if (decoded.damage !== undefined) return { shown, whole: `${fields ?? shown}\n${value}` };
+  return fields === undefined ? { shown } : { shown, whole: fields };
+}
+
+function fieldLines({ kind, object }: DecodedValue, hasContents: boolean): string {
   const lines: string[] = [];
-  for (const [name, member] of Object.entries(decoded.object)) {
-    const isBase64 = name === 'binaryData' || (name === 'data' && isSecret && decoding.showSecrets);
-    addFields(lines, name, member, isBase64 === true);
+  for (const [name, member] of Object.entries(object)) {
+    const isBase64 = name === 'binaryData' || (name === 'data' && kind === 'Secret' && hasContents);
+    addFields(lines, name, member, isBase64);
   }
   return lines.join('\n');
 }
@@ -178,6 +216,17 @@ function addFields(lines: string[], path: string, value: PlainValue, isBase64: b
       if (name !== 'fieldsV1') addFields(lines, `${path}.${name}`, member, isBase64);
     }
   } else lines.push(`${path}: ${plainJson(value)}`);
+}
+
+/** A value that matches only where it is not shown has no lines. */
+function shownMatches(
+  pattern: RegExp,
+  { shown, whole }: ValueText,
+): ReturnType<typeof matchedLines> {
+  if (whole === undefined) return matchedLines(pattern, shown);
+  pattern.lastIndex = 0;
+  if (!pattern.test(whole)) return undefined;
+  return matchedLines(pattern, shown) ?? { lines: [], moreLines: 0 };
 }
 
 function matchedLines(

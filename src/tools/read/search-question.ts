@@ -2,6 +2,9 @@
  * The question behind `grep`. It works out the revisions and the ranges of keys to search, and runs
  * `search-keys.ts` on each range. `read.ts` explains questions.
  */
+import { counted } from '../../base/counted.js';
+import type { Shortfall } from '../../base/shortfall.js';
+import { shownKey } from '../../base/shown-key.js';
 import { matchesContent } from '../decoding/content-match.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { nothingSelected, requireKnownKinds } from '../decoding/selection-matches.js';
@@ -23,10 +26,16 @@ import {
 } from '../sources/time/time-report.js';
 import { compilePattern } from './bounded-pattern.js';
 import type { Question } from './read.js';
-import { type SearchMatch, type SearchOptions, searchKeys } from './search-keys.js';
+import {
+  type SearchMatch,
+  type SearchOptions,
+  searchKeys,
+  type UnsearchedValue,
+} from './search-keys.js';
+import { TimeDoubts } from './time-doubts.js';
 
 interface SearchQuestionOptions
-  extends Omit<SearchOptions, 'revision' | 'history' | 'isWanted'>,
+  extends Omit<SearchOptions, 'revision' | 'history' | 'isWanted' | 'onUnsearched'>,
     Pick<TimeOptions, 'onNotice'> {
   readonly range: SourceRange;
   readonly selection?: Selection | undefined;
@@ -49,11 +58,13 @@ export function searchQuestion(
   options: SearchQuestionOptions,
 ): Question<readonly SearchMatch[], SearchSummary> {
   const { range, selection, wanted, since, searchesHistory, decoding, onNotice } = options;
-  const times = { decoding, registryPrefix: selection?.registryPrefix, onNotice };
   compilePattern(options);
   return {
     scope: range,
     async *answer([source], report) {
+      const doubts = new TimeDoubts();
+      const { onEstimate } = doubts;
+      const times = { decoding, registryPrefix: selection?.registryPrefix, onNotice, onEstimate };
       // `pastRevision` refuses a revision whose state no source has. A search of the history needs
       // no state, so it may end inside a gap between backups, or after the last one.
       const end = searchesHistory && isJoined(source) ? wanted.state.revision : undefined;
@@ -61,18 +72,26 @@ export function searchQuestion(
       const from = await firstRevision(source, since, times);
       // A search for a leaked value must find what a compaction has left in the WAL.
       if (searchesHistory && since === undefined && hasLog(source)) await source.supplement();
-      const whole = { ...options, revision, history: searchesHistory ? { from } : undefined };
+      const unsearched = new UnsearchedValues();
+      const onUnsearched = (value: UnsearchedValue): void => {
+        if (value.keyValue.modRevision >= from) unsearched.add(value);
+      };
+      const history = searchesHistory ? { from } : undefined;
+      const whole = { ...options, revision, history, onUnsearched };
       let matches = 0;
       const selected = selection && (await searchesOf(source, selection, whole));
       for (const each of selected?.searches ?? [whole]) {
         for await (const all of searchKeys(source, each)) {
           const recent = all.filter(({ keyValue }) => keyValue.modRevision >= from);
           matches += recent.length;
+          for (const { keyValue } of recent) doubts.onListed(keyValue);
           yield recent;
         }
       }
       const lost = searchesHistory ? lostVersions(await source.revisions(), from, revision) : [];
       for (const text of lost) report({ kind: 'lost-changes', text });
+      const estimates = await doubts.shortfalls(source, { range, selection, decoding });
+      for (const each of [...unsearched.shortfalls(), ...estimates]) report(each);
       const unmatched = selected?.unmatchedText();
       if (unmatched !== undefined) onNotice?.(unmatched);
       // The WAL has further values: those of refused requests, and of its unclear beginning.
@@ -81,6 +100,31 @@ export function searchQuestion(
       return { matches };
     },
   };
+}
+
+/** Counts the values that a search could not read, so that "no match" is not taken for proof. */
+class UnsearchedValues {
+  readonly #counts = { secret: 0, encrypted: 0 };
+  #example = '';
+
+  add({ reason, keyValue, detail }: UnsearchedValue): void {
+    this.#counts[reason]++;
+    if (detail !== undefined) this.#example ||= `, such as ${shownKey(keyValue.key)}: ${detail}`;
+  }
+
+  *shortfalls(): Generator<Shortfall> {
+    const { secret, encrypted } = this.#counts;
+    if (secret > 0) {
+      const text = `the contents of ${counted(secret, 'Secret')} were not searched`;
+      yield { kind: 'left-out', text, hint: '--show-secrets includes them' };
+    }
+    if (encrypted > 0) {
+      const text = `${counted(encrypted, 'encrypted value was', 'encrypted values were')} not searched${this.#example}`;
+      const hint =
+        '--encryption-provider-config decrypts them; a prefix, --kind or --keys-only leaves them out';
+      yield { kind: 'unread', text, hint };
+    }
+  }
 }
 
 function lostVersions(revisions: SourceRevisions, from: number, to = revisions.current): string[] {

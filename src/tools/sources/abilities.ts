@@ -1,3 +1,4 @@
+import type { Shortfall } from '../../base/shortfall.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { Lineage, Restore } from './lineage.js';
 import type {
@@ -73,7 +74,7 @@ export interface LoggedSource extends ExtensibleSource {
   readonly database: KeySource | undefined;
   /**
    * Like `extend`, for a question that the database answers by itself. The log only adds to that
-   * answer, so what the log lacks is a caveat, and does not make the answer incomplete.
+   * answer, so a log that cannot be read is a shortfall, and no error.
    */
   supplement(): Promise<void>;
 }
@@ -111,6 +112,13 @@ export interface JoinedSource extends ExtensibleSource {
    *   value then counts as not known.
    */
   before(change: SourceChange, isNeeded?: boolean): Promise<KeyValue | undefined>;
+  /** Like {@link at}, with the name that the user knows; undefined for the running cluster. */
+  placeAt(revision: number | undefined): Promise<string | undefined>;
+  /**
+   * Returns the places and backups that have been left out. Those that a read has missed are among
+   * the shortfalls too.
+   */
+  obstacles(): Shortfall[];
   /** Returns the restores that the reads so far have passed, oldest first. */
   restores(): readonly Restore[];
   /** Opens the backups, and returns their timeline; undefined if none of them fit the history. */
@@ -169,6 +177,11 @@ export async function isUncertainAt(
   revision: number,
 ): Promise<boolean> {
   return hasLog(source) && source.isUncertain(range, revision);
+}
+
+/** See {@link JoinedSource.obstacles}. */
+export function obstaclesOf(source: object): Shortfall[] {
+  return isJoined(source) ? source.obstacles() : [];
 }
 
 /** See {@link JoinedSource.parts}. A source that is not joined has no parts. */

@@ -74,7 +74,7 @@ export async function requireKnownKey(
 export function unlessUnknown<T>(reading: Promise<T>): Promise<T | undefined> {
   return reading.catch((error: unknown) => {
     // `Compacted` occurs if the oldest backup has turned out to be unreadable during the read. The
-    // history then begins later, and the user has already been warned.
+    // history then begins later, which is a shortfall of the source.
     const isLost = error instanceof GapError || isEtcdError(error, 'Compacted');
     if (isLost || error instanceof UnknownValueError) return undefined;
     throw error;

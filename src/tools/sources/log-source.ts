@@ -62,12 +62,8 @@ export class LogSource implements LoggedSource, UnsortedSource {
   readonly database: DatabaseSource | undefined;
   /** Lines for the user about what the answers so far may lack. */
   readonly #missing = new Set<string>();
-  /**
-   * A line for the user about a limit of the log that does not make the answer count as incomplete.
-   */
+  /** Like `#missing`, for deletions that the log may lack, but is not known to. */
   #caveat: string | undefined;
-  /** See {@link supplement}. */
-  #isSupplement = false;
   /** The last result of {@link origins}, which costs a pass over the log. */
   #origins: { range: SourceRange; found: Promise<ReadonlyMap<number, RequestOrigin>> } | undefined;
   /**
@@ -110,7 +106,6 @@ export class LogSource implements LoggedSource, UnsortedSource {
 
   async supplement(): Promise<void> {
     if (this.#logRange !== undefined) return;
-    this.#isSupplement = true;
     try {
       await this.extend();
       if (this.#logRange !== undefined) await this.#openRebuilt();
@@ -127,8 +122,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
 
   shortfalls(): Shortfall[] {
     const found = this.database?.shortfalls() ?? [];
-    const kind = this.#isSupplement ? 'unconfirmed' : 'missing-in-log';
-    for (const text of this.#missing) found.push({ kind, text });
+    for (const text of this.#missing) found.push({ kind: 'missing-in-log', text });
     if (this.#caveat !== undefined) found.push({ kind: 'unconfirmed', text: this.#caveat });
     return found;
   }
@@ -320,8 +314,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
   ): void {
     const line = `the log begins after revision ${logStart}, and does not name older keys that were deleted with a range or a lease`;
     for (const { keys } of deletions) {
-      // The end of a lease may have deleted any key, and the leases of Kubernetes' events end all
-      // the time. If that counted as a loss, no answer about such a cluster would be complete.
+      // The end of a lease may have deleted any key, but seldom one of those that are wanted.
       const mayBeAnyKey = keys.start === '';
       if (acceptsLoss || mayBeAnyKey) this.#caveat = line;
       else this.#missing.add(line);

@@ -109,6 +109,7 @@ async function openAsStored(
   }
 }
 
+/** Returns undefined if the user has named the file, and so has chosen the database as it is. */
 export async function lagShortfall(
   {
     fs,
@@ -117,11 +118,13 @@ export async function lagShortfall(
     walDirectory,
   }: Pick<FileSourceOptions, 'fs' | 'path' | 'name' | 'walDirectory'>,
   lag: Lag,
-): Promise<Shortfall> {
-  const text = lagText(lag, { path, name, walDirectory, readsWal: true });
-  // Whoever names the file has chosen the database as it is.
-  const isFile = (await fs.stat(path))?.isDirectory !== true;
-  return { kind: isFile ? 'unconfirmed' : 'stale-database', text };
+): Promise<Shortfall | undefined> {
+  if ((await fs.stat(path))?.isDirectory !== true) return undefined;
+  return {
+    kind: 'stale-database',
+    text: lagText(lag, { path, name, walDirectory, readsWal: true }),
+    hint: 'to read the database as it is, name its file in member/snap',
+  };
 }
 
 /** Returns the log that a path is or contains; undefined if there is none that can be read. */

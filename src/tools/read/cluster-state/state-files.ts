@@ -63,7 +63,8 @@ export async function openStateFiles(options: StateOptions): Promise<StateFiles>
   await database?.checkHash(new AbortController().signal);
   const facts = await database?.read(factsOf);
   const lag = files === undefined ? await lastingLagOf(fs, path) : undefined;
-  if (lag !== undefined) options.report(await lagShortfall(options, lag));
+  const stale = lag && (await lagShortfall(options, lag));
+  if (stale !== undefined) options.report(stale);
   const wal = files && (await openWal(options, files, dataDirectory, facts));
   const isInUse =
     dataDirectory !== undefined && (await memberFiles(fs, { dataDirectory, walDirectory })).isInUse;

@@ -65,12 +65,12 @@ export interface Place {
   /**
    * A `named` place is one that the user has given with `--from`. It is opened at once, and it is
    * an error if it cannot be read or is of another history. The `backups` and the `member` (a data
-   * directory) come from the context. They are opened when a read needs them, and are left out with
-   * a warning if they cannot be used.
+   * directory) come from the context. They are opened when a read needs them, and are left out if
+   * they cannot be used.
    */
   readonly role: 'named' | 'backups' | 'member';
   /**
-   * Whether the place is left out with a warning if it cannot be reached, even though the user has
+   * Whether the place is left out if it cannot be reached, even though the user has
    * named it. This is set for a server or a bucket that is one of several named sources.
    */
   readonly mayBeAway?: boolean;

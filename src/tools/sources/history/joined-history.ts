@@ -52,6 +52,11 @@ export class JoinedHistory implements JoinedSource {
   readonly #cluster: KeySource | undefined;
   readonly #known: KnownExtents;
   readonly #onProgress: JoinOptions['onProgress'];
+  /** The oldest revision after which a caller has wanted to know the changes. */
+  #wantedAfter = Number.POSITIVE_INFINITY;
+  #hasReadChanges = false;
+  /** Whether a caller has asked for a state that no place has. */
+  #hasMissedState = false;
 
   private constructor(options: JoinOptions) {
     this.kind = options.cluster === undefined ? 'database' : 'cluster';
@@ -67,7 +72,8 @@ export class JoinedHistory implements JoinedSource {
     try {
       await history.#known.openAll('named');
       if (options.cluster !== undefined || history.#known.all.length > 0) return history;
-      throw new ToolError('io', 'none of the sources can be read');
+      const reasons = history.obstacles().map(({ text }) => `\n${text}`);
+      throw new ToolError('io', `none of the sources can be read${reasons.join('')}`);
     } catch (error) {
       await history.close();
       throw error;
@@ -75,13 +81,27 @@ export class JoinedHistory implements JoinedSource {
   }
 
   shortfalls(): Shortfall[] {
-    const { sources, open } = this.#known;
-    // If the history includes a running cluster, an unusable backup is no shortfall: the latest
-    // state comes from the cluster, and the revisions of that backup show as a gap. The user has
-    // been warned of the backup when the store was opened.
-    const ofStores = this.#cluster ? [] : open.flatMap(({ group }) => group.shortfalls);
-    const ofSources = sources.flatMap((source) => this.#shortfallsOf(source));
-    return [...ofSources, ...ofStores];
+    const { sources, open, doubts, obstacles } = this.#known;
+    const found = [...sources.flatMap((source) => this.#shortfallsOf(source)), ...doubts];
+    if (this.#cluster === undefined) {
+      // Without a running cluster, what a store has lost at its end and a place that is away may
+      // both hide the latest state.
+      const ofStores = open.flatMap(({ group }) => group.shortfalls);
+      found.push(...ofStores.filter(({ kind }) => kind !== 'unusable-backup'));
+      found.push(...obstacles.filter(({ kind }) => kind === 'unread'));
+    }
+    return this.#lacksSomething ? [...found, ...obstacles] : found;
+  }
+
+  obstacles(): Shortfall[] {
+    return this.#known.obstacles;
+  }
+
+  /** Whether a read has wanted more than the places have. Only then can an obstacle matter. */
+  get #lacksSomething(): boolean {
+    // Revision 1 is the empty store.
+    const hasAllChanges = this.#known.hasAllChangesAfter(Math.max(1, this.#wantedAfter));
+    return this.#hasMissedState || (this.#hasReadChanges && !hasAllChanges);
   }
 
   /** That a database may be out of date does not matter if another source goes on from its end. */
@@ -90,10 +110,11 @@ export class JoinedHistory implements JoinedSource {
     const own = all.filter((extent) => extent.source === source);
     const end = Math.max(0, ...own.map(({ last }) => last));
     if (this.#cluster === undefined && end === revisions.current) return source.shortfalls();
-    const isBeforeGap = revisions.gaps?.some(({ from }) => from === end + 1);
+    const explainsGap =
+      this.#lacksSomething && revisions.gaps?.some(({ from }) => from === end + 1);
     return source.shortfalls().flatMap((each): Shortfall[] => {
       if (each.kind !== 'stale-database') return [each];
-      return isBeforeGap ? [{ ...each, kind: 'unconfirmed' }] : [];
+      return explainsGap ? [{ kind: 'missing-in-log', text: each.text }] : [];
     });
   }
 
@@ -111,6 +132,7 @@ export class JoinedHistory implements JoinedSource {
   }
 
   extend(revision = 0): Promise<void> {
+    this.#wantedAfter = Math.min(this.#wantedAfter, revision);
     return this.#known.reach(revision);
   }
 
@@ -171,6 +193,12 @@ export class JoinedHistory implements JoinedSource {
     return (await this.#extentAt(revision)).source;
   }
 
+  async placeAt(revision: number | undefined): Promise<string | undefined> {
+    const source = await this.at(revision);
+    const hasSource = (extent: Extent): boolean => extent.source === source;
+    return this.#known.open.find(({ extents }) => extents.some(hasSource))?.place.name;
+  }
+
   async page(request: PageRequest): Promise<KeyPage> {
     const { range, revision, keysOnly } = request;
     if (revision === undefined)
@@ -212,6 +240,8 @@ export class JoinedHistory implements JoinedSource {
   async *changes(request: ChangesRequest): AsyncGenerator<readonly SourceChange[]> {
     const { acceptsLoss } = request;
     const { from, to } = await this.#spanToRead(request);
+    this.#hasReadChanges = true;
+    this.#wantedAfter = Math.min(this.#wantedAfter, from - 1);
     const position = new ReadPosition(from);
     const tracked = { ...request, onStoredBytes: this.#progressListener(from, to) };
     for (;;) {
@@ -310,7 +340,7 @@ export class JoinedHistory implements JoinedSource {
       try {
         yield* group.times(asked);
       } catch (error) {
-        known.warn(place, error, `times of ${place.name} are missing`);
+        known.leaveOut(place, error, `times of ${place.name} are missing`);
       }
     }
     yield* estimates;
@@ -352,9 +382,10 @@ export class JoinedHistory implements JoinedSource {
     if (near === undefined || near.kind === 'log') await known.reach(revision);
     const extent = extentAt(known.all, revision);
     if (extent !== undefined) {
-      known.warnIfUnproven({ from: revision, to: revision });
+      known.noteRead({ from: revision, to: revision });
       return extent;
     }
+    this.#hasMissedState = true;
     const gap = gapAround(known.revisions, revision);
     if (gap !== undefined) throw new GapError(revision, gap);
     throw etcdError(revision > known.revisions.current ? 'FutureRev' : 'Compacted');
@@ -476,7 +507,7 @@ export class JoinedHistory implements JoinedSource {
     const { range } = request;
     if (assigned.extent !== undefined) {
       const { source } = assigned.extent;
-      if (source !== this.#cluster) this.#known.warnIfUnproven({ from, to });
+      if (source !== this.#cluster) this.#known.noteRead({ from, to });
       return yield* source.changes({ ...request, from, to });
     }
     if (assigned.isSkipped) return;

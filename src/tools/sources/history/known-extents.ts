@@ -1,9 +1,10 @@
-import { errorMessage } from '../../../base/errors.js';
 import type { Join } from '../../../base/history-match.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { backupError } from '../../backup/backup-error.js';
 import { lossOf } from '../../backup/reading/chain-reader.js';
 import { extendTo } from '../abilities.js';
+import { spanText } from '../gaps.js';
 import type { Lineage } from '../lineage.js';
 import { OtherHistoryError } from '../net-changes.js';
 import type { KeySource, RevisionSpan, SourceRange, SourceRevisions } from '../source.js';
@@ -38,7 +39,6 @@ export interface JoinOptions {
    * skipped so far, and the bytes of all files that the read covers.
    */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
-  readonly onNotice?: ((line: string) => void) | undefined;
 }
 
 interface OpenPlace {
@@ -61,7 +61,7 @@ type Refutation = [OpenPlace, OtherHistoryError];
  * to be unreadable. After each such step it works out again which extent serves which revisions.
  *
  * If it is unknown whether a place has the same history, the place is joined, and a read of its
- * unproven revisions warns. If something points to a restore, it is left out.
+ * unproven revisions is a shortfall. If something points to a restore, it is left out.
  */
 export class KnownExtents {
   all: readonly Extent[] = [];
@@ -74,8 +74,10 @@ export class KnownExtents {
   readonly #tried = new Set<Place>();
   /** The data directories whose logs have been read. */
   readonly #extended = new Set<KeySource>();
-  /** The warnings so far. Each is printed only once. */
-  readonly #told = new Set<string>();
+  /** What could not be used, by its text. See {@link obstacles}. */
+  readonly #leftOut = new Map<string, Shortfall>();
+  /** The unproven revisions, once some of them have been read. */
+  #readUnproven: RevisionSpan | undefined;
   /**
    * Places that are no longer in use, because they were opened anew or have turned out to be of
    * another history. They are not closed yet, because running reads may still use them.
@@ -107,6 +109,27 @@ export class KnownExtents {
   /** The timelines of the open stores. */
   get lineages(): Lineage[] {
     return this.open.flatMap(({ group, extents }) => (extents.length > 0 && group.lineage) || []);
+  }
+
+  /**
+   * What may keep a read from knowing more: places and backups that could not be read (`unread`),
+   * or are of no use (`unusable-backup`).
+   */
+  get obstacles(): Shortfall[] {
+    // Beside the cluster, which has the latest state, a store's lost end is a gap like any other.
+    const ofStores = this.open
+      .flatMap(({ group }) => group.shortfalls)
+      .filter(({ kind }) => this.live !== undefined || kind === 'unusable-backup')
+      .map(({ text }): Shortfall => ({ kind: 'unusable-backup', text }));
+    return [...this.#leftOut.values(), ...ofStores];
+  }
+
+  /** Has a shortfall if revisions were read that a restore may have discarded. */
+  get doubts(): Shortfall[] {
+    if (this.#readUnproven === undefined) return [];
+    const text = `cannot confirm that the later history continues from ${spanText(this.#readUnproven)}. No restore is known since then; if there was one, the result may include data that it discarded`;
+    const hint = 'the file of one backup, as the only --from, is read without that doubt';
+    return [{ kind: 'unconfirmed', text, hint }];
   }
 
   get sources(): KeySource[] {
@@ -149,12 +172,12 @@ export class KnownExtents {
   /** Opens places, and then logs, until all changes after a revision are known. */
   async reach(revision: number): Promise<void> {
     if (this.live === undefined) await this.#askCluster();
-    if (this.#hasAllChangesAfter(revision) && this.lineages.length === 0) return;
+    if (this.hasAllChangesAfter(revision) && this.lineages.length === 0) return;
     await this.#inTurn(async () => {
       this.#reached = Math.min(this.#reached, revision);
       await this.#addAncestors();
       for (const place of this.#untried()) {
-        if (this.#hasAllChangesAfter(revision)) break;
+        if (this.hasAllChangesAfter(revision)) break;
         await this.#open(place);
         await this.#addAncestors();
       }
@@ -163,9 +186,8 @@ export class KnownExtents {
   }
 
   /**
-   * Drops the part of an extent that could not be read, with a warning, so that the read can go on
-   * without it.
-   * @throws the error, if {@link warn} throws it, or if the extent belongs to no open place
+   * Drops the part of an extent that could not be read, so that the read can go on without it.
+   * @throws the error, if {@link leaveOut} throws it, or if the extent belongs to no open place
    */
   lose(extent: Extent, error: unknown): void {
     const isOwner = ({ group }: OpenPlace): boolean =>
@@ -177,32 +199,27 @@ export class KnownExtents {
   }
 
   /**
-   * Warns that a place has failed.
+   * Notes that a place has failed.
    * @throws the error, if it is unexpected, or if the user has named the place. A named place with
-   *   {@link Place.mayBeAway} that cannot be reached is only warned of.
+   *   {@link Place.mayBeAway} that cannot be reached is only noted.
    */
-  warn(place: Place, error: unknown, consequence: string): void {
+  leaveOut(place: Place, error: unknown, consequence: string): void {
     const known = backupError(error);
     if (!(known instanceof ToolError)) throw error;
     if (place.role === 'named' && !(place.mayBeAway && known.kind === 'io')) throw error;
-    this.#tell(`Warning: ${consequence}: ${known.message}`);
+    const kind = known instanceof OtherHistoryError ? 'unusable-backup' : 'unread';
+    const text = `${consequence}: ${known.message}`;
+    this.#leftOut.set(text, { kind, text });
   }
 
-  /** Call it before revisions are read from a place. One warning names all that are unproven. */
-  warnIfUnproven(read: RevisionSpan): void {
+  /** Call it before revisions are read from a place. */
+  noteRead(read: RevisionSpan): void {
     const spans = this.#unproven;
     if (!spans.some(({ from, to }) => from <= read.to && read.from <= to)) return;
-    const first = Math.min(...spans.map(({ from }) => from));
-    const last = Math.max(...spans.map(({ to }) => to));
-    const revisions = first === last ? `revision ${first}` : `revisions ${first} to ${last}`;
-    this.#tell(
-      `Warning: cannot confirm that the later history continues from ${revisions}. No restore is known since then; if there was one, the result may include data that it discarded`,
-    );
-  }
-
-  #tell(line: string): void {
-    if (!this.#told.has(line)) this.#options.onNotice?.(line);
-    this.#told.add(line);
+    this.#readUnproven = {
+      from: Math.min(...spans.map(({ from }) => from)),
+      to: Math.max(...spans.map(({ to }) => to)),
+    };
   }
 
   liftScope(): void {
@@ -219,7 +236,7 @@ export class KnownExtents {
     return this.#options.places.filter((place) => !this.#tried.has(place));
   }
 
-  #hasAllChangesAfter(revision: number): boolean {
+  hasAllChangesAfter(revision: number): boolean {
     const { compacted, gaps = [] } = this.revisions;
     return compacted <= revision && gaps.every(({ to, isSkipped }) => isSkipped || to <= revision);
   }
@@ -248,10 +265,9 @@ export class KnownExtents {
       for (const { source } of this.#isScopeLifted ? group.extents : []) source.liftScope();
       refuted = await this.#requireSameHistory(opened);
       this.open = [...this.open, opened];
-      for (const { text } of this.live ? group.shortfalls : []) this.#tell(`Warning: ${text}`);
     } catch (error) {
       await group?.close();
-      this.warn(place, error, `${place.name} is left out`);
+      this.leaveOut(place, error, `${place.name} is left out`);
     } finally {
       this.#assignRanges();
     }
@@ -262,7 +278,7 @@ export class KnownExtents {
       this.#assignRanges();
     }
     for (const [other, error] of refuted)
-      this.warn(other.place, error, `${other.place.name} is left out`);
+      this.leaveOut(other.place, error, `${other.place.name} is left out`);
   }
 
   /**
@@ -332,7 +348,6 @@ export class KnownExtents {
     owner.extents = owner.extents.map((each) =>
       each.source === failed.source ? { ...each, isLastResort: true } : each,
     );
-    this.#tell(`Warning: ${errorMessage(error)}; looking for the same revisions in other backups`);
     return true;
   }
 
@@ -342,7 +357,7 @@ export class KnownExtents {
    */
   #drop(owner: OpenPlace, extent: Extent, error: unknown): void {
     if (error instanceof OtherHistoryError) throw error;
-    this.warn(owner.place, error, `a part of ${owner.place.name} is left out`);
+    this.leaveOut(owner.place, error, `a part of ${owner.place.name} is left out`);
     // Another read that failed at the same time has already dropped or shortened this extent.
     if (!owner.extents.includes(extent)) return;
     const { lastReadable } = lossOf(error);
@@ -354,7 +369,7 @@ export class KnownExtents {
     });
     if (++owner.losses < MAX_LOSSES) return;
     owner.extents = [];
-    this.warn(owner.place, error, `all of ${owner.place.name} is left out`);
+    this.leaveOut(owner.place, error, `all of ${owner.place.name} is left out`);
   }
 
   /** Follows the timelines of the open stores back through their branch points. */
@@ -362,7 +377,7 @@ export class KnownExtents {
     for (const owner of this.open) {
       if (owner.extents.length === 0) continue;
       const added = await owner.group.lineage?.reachBack(this.#reached).catch((error: unknown) => {
-        this.warn(owner.place, error, `earlier timelines of ${owner.place.name} are left out`);
+        this.leaveOut(owner.place, error, `earlier timelines of ${owner.place.name} are left out`);
       });
       if (!added?.length) continue;
       for (const { source } of this.#isScopeLifted ? added : []) source.liftScope();
@@ -375,14 +390,14 @@ export class KnownExtents {
   async #readLogs(revision: number): Promise<void> {
     for (const owner of this.open) {
       const source = owner.extents.find(({ kind }) => kind === 'log')?.source;
-      if (source === undefined || this.#extended.has(source) || this.#hasAllChangesAfter(revision))
+      if (source === undefined || this.#extended.has(source) || this.hasAllChangesAfter(revision))
         continue;
       this.#extended.add(source);
       try {
         await extendTo(source);
         owner.extents = [await extentOf(source)];
       } catch (error) {
-        this.warn(owner.place, error, `the WAL of ${owner.place.name} is left out`);
+        this.leaveOut(owner.place, error, `the WAL of ${owner.place.name} is left out`);
       }
       this.#assignRanges();
     }

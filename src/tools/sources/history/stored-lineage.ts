@@ -34,22 +34,20 @@ interface Part {
 export class StoredLineage implements ExtentGroup, GrowingLineage {
   readonly lineage: GrowingLineage = this;
   readonly number: number;
-  readonly shortfalls: readonly Shortfall[];
+  shortfalls: readonly Shortfall[];
   extents: readonly Extent[];
   restores: readonly Restore[] = [];
   readonly #store: StoreReader;
-  readonly #onNotice: ((line: string) => void) | undefined;
   /** Newest first. */
   readonly #parts: [Part, ...Part[]];
   #isAtRoot = false;
 
-  constructor(store: StoreReader, own: OpenHistory, onNotice?: (line: string) => void) {
+  constructor(store: StoreReader, own: OpenHistory) {
     const group = storedExtents(own);
     this.number = own.timeline.number;
     this.shortfalls = own.shortfalls;
     this.extents = extentsUpTo(group.extents, own.last);
     this.#store = store;
-    this.#onNotice = onNotice;
     this.#parts = [{ timeline: own.timeline, group, last: own.last }];
   }
 
@@ -102,9 +100,8 @@ export class StoredLineage implements ExtentGroup, GrowingLineage {
   async #addParent(child: Part): Promise<void> {
     const origin = await this.#store.originOf(child.timeline.number);
     if (origin.kind === 'unknown') {
-      this.#onNotice?.(
-        `Warning: the history begins with timeline ${child.timeline.number}: ${origin.reason}; --from=${shellWord(this.#store.location)} --timeline=${origin.previous} reads the one before`,
-      );
+      const text = `the history begins with timeline ${child.timeline.number}: ${origin.reason}; --from=${shellWord(this.#store.location)} --timeline=${origin.previous} reads the one before`;
+      this.shortfalls = [...this.shortfalls, { kind: 'unusable-backup', text }];
     }
     this.#isAtRoot = origin.kind !== 'branch';
     if (origin.kind !== 'branch') return;

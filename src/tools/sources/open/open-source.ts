@@ -310,7 +310,7 @@ class OpenedSource implements Source {
   }
 
   async keys(options: KeysOptions = {}): Promise<KeySource> {
-    const { others = [], onNotice } = this.#request;
+    const { others = [] } = this.#request;
     if (this.#backups !== undefined && !this.#request.readsChanges)
       return this.#oneKey(this.#backups, options);
     const places = this.#places(options);
@@ -318,9 +318,7 @@ class OpenedSource implements Source {
     const { JoinedHistory } = await import('../history/joined-history.js');
     const { name = [this.name, ...others].join(' + '), scope = ALL_KEYS, onProgress } = options;
     const cluster = this.#isPlace ? undefined : await this.#ownKeys(options);
-    return this.#keep(
-      await JoinedHistory.open({ name, cluster, places, scope, onProgress, onNotice }),
-    );
+    return this.#keep(await JoinedHistory.open({ name, cluster, places, scope, onProgress }));
   }
 
   /**
@@ -379,9 +377,7 @@ class OpenedSource implements Source {
     const { others: _, past: __, state = {}, ...shared } = this.#request;
     const backups = this.#backups ?? (await backupsAt(location));
     if (backups !== undefined) {
-      return this.#reading(backups, scope, (store) =>
-        extentsOfStore(store, state, clusterId, shared.onNotice),
-      );
+      return this.#reading(backups, scope, (store) => extentsOfStore(store, state, clusterId));
     }
     const log = (await nodeFs.stat(location))?.isDirectory ? walDirectory : undefined;
     // Beside the running cluster, a warning that a database lags behind its log is needless: the

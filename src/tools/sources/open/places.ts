@@ -22,9 +22,8 @@ export async function extentsOfStore(
   store: StoreReader,
   state: RecoveryTarget,
   clusterId: bigint | undefined,
-  onNotice?: (line: string) => void,
 ): Promise<ExtentGroup> {
-  return new StoredLineage(store, await store.openHistory(state, clusterId), onNotice);
+  return new StoredLineage(store, await store.openHistory(state, clusterId));
 }
 
 /**

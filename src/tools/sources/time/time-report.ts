@@ -30,6 +30,11 @@ export interface TimeOptions extends TimesRequest {
   /** Receives lines for the user: which times are estimates, and what is wrong with the clocks. */
   readonly onNotice?: ((line: string) => void) | undefined;
   /**
+   * Gets the estimates in place of `onNotice`, for a caller that finds out whether they matter.
+   * @param flag the end of a period that was estimated; undefined for the time of a state
+   */
+  readonly onEstimate?: ((choice: RevisionChoice, flag?: string) => void) | undefined;
+  /**
    * Whether the caller changes keys. The user is then told the revision even if it is exact, and a
    * state that may be out of date is refused.
    */
@@ -101,9 +106,10 @@ export class TimeReport {
 
   /** Returns the last revision that was certainly made by a time. @throws ToolError */
   state(moment: Moment): number {
-    const { millis, low, estimate } = this.#choose(() => this.chooser.state(moment));
+    const choice = this.#choose(() => this.chooser.state(moment));
+    const { millis, low, estimate } = choice;
     const chosen = `revision ${low} for ${timeText(millis)}`;
-    if (estimate !== undefined) this.#tell(`Estimate: taking ${chosen}; ${estimate}`);
+    if (estimate !== undefined) this.#tellEstimate(`taking ${chosen}`, choice);
     else if (this.#options.writes) this.#tell(`Taking ${chosen}`);
     return low;
   }
@@ -128,7 +134,7 @@ export class TimeReport {
     const choice = this.#choose(() => this.chooser.around(moment));
     const { millis, estimate } = choice;
     if (estimate !== undefined)
-      this.#tell(`Estimate: ${flag} ${timeText(millis)} includes what is in doubt; ${estimate}`);
+      this.#tellEstimate(`${flag} ${timeText(millis)} includes what is in doubt`, choice, flag);
     return choice;
   }
 
@@ -143,6 +149,12 @@ export class TimeReport {
     } finally {
       this.tellNotes();
     }
+  }
+
+  #tellEstimate(consequence: string, choice: RevisionChoice, flag?: string): void {
+    const { onEstimate } = this.#options;
+    if (onEstimate === undefined) this.#tell(`Estimate: ${consequence}; ${choice.estimate}`);
+    else onEstimate(choice, flag);
   }
 
   #tell(line: string): void {
