@@ -1,9 +1,9 @@
 import type { FlagValues } from '../../base/flags/declaration.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { shownText } from '../../base/shown-key.js';
 import { parseLabelSelector } from '../../tools/decoding/label-selector.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import { ALL_KEYS, prefixRange, type SourceRange } from '../../tools/sources/source.js';
-import { CommandFailure, ExitCode } from '../exit.js';
 import { OBJECT_FLAGS, SELECTION_FLAGS } from './object-flags.js';
 
 /*
@@ -39,19 +39,18 @@ export function selectionOf(flags: SelectionValues): Selection | undefined {
 
 /**
  * Is called at the end of a command, so that it does not succeed if objects may have been missed.
- * @throws CommandFailure if the selection has met encrypted objects whose labels it could not read
+ * @param verdict as for `requireNoShortfall`
+ * @throws ShortfallError if the selection has met encrypted objects whose labels it could not read
  */
-export function requireDecided(
-  { content }: Selection,
-  exitCode: number = ExitCode.Incomplete,
-): void {
+export function requireDecided({ content }: Selection, verdict?: string): void {
   const [first] = content?.undecided ?? [];
   if (first === undefined) return;
   const more = (content?.undecided.size ?? 0) - 1;
   const which = `${shownText(first)}${more > 0 ? ` and ${more} more` : ''}`;
-  throw new CommandFailure(exitCode, `encrypted objects may belong to the selection: ${which}`, {
-    hint: '--encryption-provider-config decrypts them; --kind and --name select objects without reading them',
-  });
+  const text = `encrypted objects may belong to the selection: ${which}`;
+  const hint =
+    '--encryption-provider-config decrypts them; --kind and --name select objects without reading them';
+  requireNoShortfall([{ kind: 'unread', text, hint }], verdict);
 }
 
 /**

@@ -79,7 +79,7 @@ export function wholeRequest(
 export async function runRevert(request: Request, target: WriteTarget): Promise<WriteReport> {
   const { terminal, isJson, isDryRun, write } = target;
   let plan = await makePlan(request, target);
-  if (request.selection) requireDecided(request.selection, ExitCode.Error);
+  if (request.selection) requireDecided(request.selection, 'nothing was changed');
   const hasGaps = await warnOfGaps(request, terminal);
   if (plan.touched.size === 0) throw nothingToTakeBack(request, plan, hasGaps);
 
