@@ -79,6 +79,7 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
     'wal DATA_DIR',
   ];
   static override formats = ['simple', 'json', 'yaml', 'k8s'] as const;
+  static override hasNumericIds = true;
   static override usage = 'dump-logs [data dir]';
   static override examples = [
     '<%= config.bin %> dump-logs --start-index 5 default.etcd',

@@ -49,6 +49,7 @@ export default class BackupRestore extends RestoreCommand {
     'restore BACKUPS [-t|--target|--to=NEW_DIR=restored.etcd] => --from BACKUPS --to NEW_DIR',
   ];
   static override formats = ['simple', 'json'] as const;
+  static override hasNumericIds = true;
   static override usage =
     'backup restore [options] [key --prefix] --from <backups> --to <data dir or cluster>';
   static override examples = [

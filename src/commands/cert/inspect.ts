@@ -16,7 +16,7 @@ export default class CertInspect extends ClientCommand {
     `Prints the subject, issuer, names, validity, days left and key of each certificate in a PEM or DER file, or in
 the chain of the TLS server at an endpoint. If a client would not trust that server, stderr says why.`;
   static override knownAs = ['certs|x509|tls', 'cert get|verify|check-expiration'];
-  static override formats = ['simple', 'json'] as const;
+  static override formats = ['simple', 'json', 'jsonl'] as const;
   static override usage = 'cert inspect <file or endpoint>';
   static override examples = [
     '<%= config.bin %> cert inspect server.crt',
@@ -44,6 +44,8 @@ function render(found: Inspection, format: string): string | Buffer {
       return inspectionText(found);
     case 'json':
       return `${JSON.stringify(found.certificates)}\n`;
+    case 'jsonl':
+      return found.certificates.map((each) => `${JSON.stringify(each)}\n`).join('');
     case 'table':
       return table(INSPECTION_COLUMNS, found.certificates.map(inspectionRow));
     default:

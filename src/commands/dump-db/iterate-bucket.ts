@@ -20,6 +20,7 @@ const FLAGS = {
 export default class IterateBucket extends DumpCommand<typeof FLAGS> {
   static override summary = 'Prints the rows of a bucket, from the last to the first';
   static override formats = ['simple', 'json'] as const;
+  static override hasNumericIds = true;
   static override usage = 'dump-db iterate-bucket [data dir or db file path] [bucket name]';
   static override examples = [
     '<%= config.bin %> dump-db iterate-bucket default.etcd key --limit 10 --decode',

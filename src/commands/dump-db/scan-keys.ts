@@ -28,6 +28,7 @@ interface Place {
 export default class ScanKeys extends DumpCommand {
   static override summary = 'Scans the pages of a file for changes, starting at a revision';
   static override formats = ['simple', 'json'] as const;
+  static override hasNumericIds = true;
   static override usage = 'dump-db scan-keys [data dir or db file path] [start revision]';
   static override examples = ['<%= config.bin %> dump-db scan-keys default.etcd 100'];
   static override section: Section = 'Utility commands';

@@ -32,7 +32,7 @@ export default class EndpointClients extends ClientCommand<typeof FLAGS> {
   static override description =
     'Shows each connection with its user, address, rates, bytes, time spent, watchers, memory and refusals, and what the rules of --limits-file have done. Needs the root role if authentication is on. A member that runs etcd has no such list.';
   static override knownAs = ['clients|connections', 'client list'];
-  static override formats = ['simple', 'json'] as const;
+  static override formats = ['simple', 'json', 'jsonl'] as const;
   static override usage = 'endpoint clients';
   static override examples = [
     '<%= config.bin %> endpoint clients --cluster',
@@ -48,18 +48,21 @@ export default class EndpointClients extends ClientCommand<typeof FLAGS> {
     if (interval < MIN_INTERVAL_MILLIS || interval > MAX_INTERVAL_MILLIS) {
       throw badArguments('--interval must be from 100ms to 1h');
     }
-    const asJson = this.requireFormat() === 'json';
+    const format = this.requireFormat();
     await this.withSession(async (session) => {
       const endpoints = await targetEndpoints(session, session.values.cluster === true);
       const results = await Promise.allSettled(
         endpoints.map((endpoint) => measure(session, endpoint, interval)),
       );
       const members = results.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
-      await this.write(
-        asJson
-          ? `${JSON.stringify(members.map(clientRecord))}\n`
-          : members.map((member) => `${clientLines(member, true).join('\n')}\n`).join('\n'),
-      );
+      const records = members.map(clientRecord);
+      if (format === 'simple')
+        await this.write(
+          members.map((each) => `${clientLines(each, true).join('\n')}\n`).join('\n'),
+        );
+      else
+        for (const json of format === 'json' ? [records] : records)
+          await this.write(`${JSON.stringify(json)}\n`);
       for (const [at, result] of results.entries()) {
         if (result.status === 'fulfilled') continue;
         this.terminal.error(

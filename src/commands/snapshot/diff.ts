@@ -30,6 +30,7 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
   static override description =
     'Shows which keys were added (+), removed (-) or changed (~) between two snapshots, backups, database files, data directories or running servers (of which a snapshot is fetched). A key counts as changed if its value or lease differs. Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
   static override formats = ['simple', 'json'] as const;
+  static override hasNumericIds = true;
   static override usage = 'snapshot diff <before> <after>';
   static override examples = [
     '<%= config.bin %> snapshot diff before.db after.db',

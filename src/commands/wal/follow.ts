@@ -41,7 +41,8 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
   static override description =
     'Prints each new WAL entry of a running etcd or etcdkit member, as a readable line on a terminal and as a line of JSON in a pipe, and waits for more until it is interrupted. The entries are printed as the member writes them, before they are committed: one that was never committed is followed by another with the same index.';
   static override knownAs = ['wal tail|watch'];
-  static override formats = ['simple', 'json', 'jsonl'] as const;
+  static override formats = ['simple', 'json'] as const;
+  static override hasNumericIds = true;
   static override usage = 'wal follow <data dir or WAL dir> [key --prefix] [options]';
   static override examples = ['<%= config.bin %> wal follow default.etcd /app/ --prefix'];
   static override section: Section = 'Utility commands';

@@ -71,6 +71,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     'Prints the WAL entries selected by key, value, kind, user (if authentication was enabled), revision or time (in a WAL of etcdkit, or under Kubernetes). The expiry or revocation of a lease counts as a write of its keys. Each has its outcome, for which the database beside the WAL is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Several files are given as arguments, in place of --from. Also reads the WAL of a running member, and skips corrupt records. A terminal gets one readable line for each entry. In a pipe or with --full, Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the WAL cannot be read.';
   static override knownAs = ['wal find|search|blame'];
   static override formats = ['simple', 'json', 'k8s', 'yaml'] as const;
+  static override hasNumericIds = true;
   static override usage = 'wal grep [options] [key] --from <data dir, WAL dir or file>';
   static override examples = [
     '<%= config.bin %> wal grep /app/config --from default.etcd',

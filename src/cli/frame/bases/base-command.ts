@@ -93,6 +93,8 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
   static knownAs: readonly string[] | undefined;
   /** The values of `-w` that help shows and {@link requireFormat} accepts. */
   static formats: readonly OutputFormat[] | undefined;
+  /** Whether `-w json` has ids as numbers, which `-w jsonl` must turn into strings. */
+  static hasNumericIds: boolean | undefined;
 
   /** Whether an argument of one of etcdkit's own commands may be empty, as a key may. */
   static argumentMayBeEmpty(_index: number, _input: ParsedArguments<Flags>): boolean {
@@ -107,7 +109,7 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
   protected readonly hasFlagsFirst: boolean = false;
   #parsed: ParsedArguments<Flags> | undefined;
   #members: MemberInputs | undefined;
-  #quietTerminal: Terminal | undefined;
+  #ownTerminal: Terminal | undefined;
 
   constructor(argv: readonly string[], invocation: Invocation) {
     super([...argv], invocation.config as Config);
@@ -161,7 +163,7 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
   }
 
   protected get terminal(): Terminal {
-    const terminal = this.#quietTerminal ?? this.invocation.terminal;
+    const terminal = this.#ownTerminal ?? this.invocation.terminal;
     return this.#members?.showOn(terminal) ?? terminal;
   }
 
@@ -198,7 +200,8 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
    */
   override async run(): Promise<void> {
     const command = this.constructor as typeof BaseCommand;
-    const input = withJsonForLines(this.#parse(), command.formats);
+    const typed = this.#parse();
+    const input = withJsonForLines(typed, command.formats);
     refuseEmptyValues(command, this.ownFlags(), input);
     const isOwn = isOwnCommand(command);
     if (input.replaced.size > 0) {
@@ -214,7 +217,11 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
       await checkLocalTarget(input.flags.to, this.terminal);
     }
     this.#parsed = input;
-    if (input.flags.quiet === true) this.#quietTerminal = quietTerminal(this.invocation.terminal);
+    if (input.flags.quiet === true) this.#ownTerminal = quietTerminal(this.invocation.terminal);
+    if (command.hasNumericIds && typed.flags['write-out'] === 'jsonl') {
+      const { textIdTerminal } = await import('../../output/text-ids.js');
+      this.#ownTerminal = textIdTerminal(this.terminal);
+    }
     try {
       await this.execute(input as unknown as ParsedArguments<Declared>);
     } catch (error) {
@@ -293,8 +300,7 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
 
 /**
  * Turns `-w jsonl` into `-w json` for a command that declares only the latter, so that no part of
- * the command can overlook it. The JSON of such a command has an object in each line, and its ids
- * are strings.
+ * the command can overlook it. The JSON of such a command has an object in each line.
  */
 function withJsonForLines(
   input: ParsedArguments<Flags>,
