@@ -110,7 +110,7 @@ export function maxArguments({ usage }: ManifestCommand): number {
   return positional.match(/<[^>]*>|\[[^\]]*\]|\b(PATH|KEY|pageid|itemid)\b/g)?.length ?? 0;
 }
 
-function flagText({ name, spelling, value }: MeantFlag): string {
+export function flagText({ name, spelling, value }: MeantFlag): string {
   if (value === undefined) return spelling;
   if (SECRET_FLAGS.test(name)) return `${spelling} ${name.toUpperCase().replace(/.*-/, '')}`;
   const shown = shellWord(
