@@ -30,6 +30,7 @@ import {
   type ExportedVersions,
   type ExportTarget,
 } from '../tools/files/export/exported-versions.js';
+import { requireLocalPath } from '../tools/files/remote-spelling.js';
 
 const FLAGS = {
   ...MEMBER_FLAGS,
@@ -65,6 +66,7 @@ export default class Export extends OfflineCommand<typeof FLAGS> {
     if (name === undefined || outputDirectory === undefined || positionals.length !== 2) {
       throw badArguments('export requires two arguments: <data-dir> <output dir>');
     }
+    await requireLocalPath(outputDirectory);
     const target = given.has('target-version') ? targetOf(flags['target-version']) : undefined;
     const [dataDirectory = name] = await this.openMembers([name]);
     const walDirectory = flags['wal-dir'] || join(dataDirectory, 'member', 'wal');

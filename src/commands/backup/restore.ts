@@ -62,7 +62,7 @@ export default class BackupRestore extends RestoreCommand {
   ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
-  static override writesToPath = true;
+  static override writesToPath = 'or-cluster' as const;
   static override flags = FLAGS;
 
   protected override async execute(typed: Input): Promise<void> {

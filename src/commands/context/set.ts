@@ -14,6 +14,8 @@ import {
 } from '../../cli/frame/connection/contexts-file.js';
 import { LOCATIONS } from '../../cli/sources/source-flags.js';
 import { parseSelector } from '../../tools/doctor/prometheus/selector.js';
+import { requireLocalPath } from '../../tools/files/remote-spelling.js';
+import { remoteAdvice } from '../../tools/stores/remote-advice.js';
 
 const pathFlag = (description: string) =>
   valueFlag('string', '', description, { mayBeEmpty: true });
@@ -67,6 +69,9 @@ export default class ContextSet extends BaseCommand<typeof FLAGS> {
     const name = singleArgument(input.positionals, 'context set needs the name of the context');
     const { flags: values, given } = this.parsedArguments;
     const file = new ContextsFile({ values, given }, this.terminal.environment);
+    // A relative path is stored as an absolute one, which no longer looks remote.
+    for (const store of input.flags[BACKUPS].filter((each) => !each.includes('://')))
+      await requireLocalPath(store, remoteAdvice(store));
     const changes = contextChanges(this.parsedArguments, Object.keys(FLAGS), this.terminal);
     requireAtMostOne(new Set(PROMETHEUS_CREDENTIALS.filter((each) => changes[each])), [
       ...PROMETHEUS_CREDENTIALS,

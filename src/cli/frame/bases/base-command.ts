@@ -48,6 +48,11 @@ export interface BatchContext {
   readonly clients: SharedClients;
 }
 
+/** Flags that name a path to write to, which must not look like `user@host:dir`. */
+const TARGET_FLAGS = ['to-snapshot', 'files-to', 'save-to', 'bundle', 'results', 'metrics-file'];
+/** Flags that do so only in a command that declares `writesToPath`. */
+const PATH_TARGET_FLAGS = ['to', 'data-dir'];
+
 const HELP_FLAG = { help: boolFlag('help', { short: 'h' }) };
 
 /**
@@ -82,8 +87,8 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
    * failed connection.
    */
   static givesVerdict: boolean | undefined;
-  /** Whether `--to` may name a local path, which must then not look like `user@host:dir`. */
-  static writesToPath: boolean | undefined;
+  /** Whether `--to` and `--data-dir` name a path to write to; `or-cluster`: `--to` may be either. */
+  static writesToPath: boolean | 'or-cluster' | undefined;
 
   /**
    * What git, kubectl, restic, redis-cli, Consul and etcd v2 call the command, as phrases (see
@@ -208,13 +213,12 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
       const { checkReplaced } = await import('./command-rules.js');
       checkReplaced(input.replaced, this.declaredFlags(), this.ownFlags(), isOwn);
     }
-    if (
-      command.writesToPath &&
-      typeof input.flags.to === 'string' &&
-      input.flags.to.includes(':')
-    ) {
+    const targets = [...TARGET_FLAGS, ...(command.writesToPath ? PATH_TARGET_FLAGS : [])];
+    for (const name of isOwn || this.invocation.program === 'etcdkit' ? targets : []) {
+      const path = input.flags[name];
+      if (typeof path !== 'string' || !path.includes(':')) continue;
       const { checkLocalTarget } = await import('./command-rules.js');
-      await checkLocalTarget(input.flags.to, this.terminal);
+      await checkLocalTarget(path, name === 'to' && command.writesToPath === 'or-cluster');
     }
     this.#parsed = input;
     if (input.flags.quiet === true) this.#ownTerminal = quietTerminal(this.invocation.terminal);

@@ -7,7 +7,7 @@ import { errorMessage, isError } from '../../../base/errors.js';
 import type { Flags } from '../../../base/flags/declaration.js';
 import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { diagnosesOf } from '../../../client/errors.js';
-import { checkLocalPath } from '../../../tools/files/remote-spelling.js';
+import { requireLocalPath } from '../../../tools/files/remote-spelling.js';
 import { namesCluster } from '../../../tools/sources/endpoint-text.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -36,11 +36,10 @@ export function checkReplaced(
   }
 }
 
-/** @throws ToolError if the value of `--to` is a path that seems to name another machine */
-export async function checkLocalTarget(to: string, terminal: Terminal): Promise<void> {
-  if (namesCluster(to) || to.startsWith('context:')) return;
-  const warning = await checkLocalPath(to, 'Write to a local path, and copy the result.');
-  if (warning !== undefined) terminal.error(`Warning: ${warning}\n`);
+/** @throws ToolError if a path to write to seems to name another machine */
+export async function checkLocalTarget(path: string, mayBeCluster: boolean): Promise<void> {
+  if (mayBeCluster && (namesCluster(path) || path.startsWith('context:'))) return;
+  await requireLocalPath(path);
 }
 
 /**

@@ -64,7 +64,7 @@ export async function listBackups(
   location: string,
   onWarning: (warning: string) => void,
 ): Promise<Listing> {
-  const store = await openStore(location, onWarning);
+  const store = await openStore(location);
   const inventory = await readInventory(store);
   const { entries, chains, timelines, nowMillis } = inventory;
   if (entries.length === 0) {
