@@ -1,5 +1,5 @@
+import { parseAge } from '../../base/duration.js';
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import { parseLength } from '../../base/period.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { failBackup } from '../../cli/backup/backup-failure.js';
 import { backupJson, backupsText } from '../../cli/backup/list-report.js';
@@ -52,7 +52,7 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
     if (names.length > 0) throw badArguments('backup list takes a store, not one of its backups');
     this.requireFormat();
     const maxAgeMillis =
-      flags['max-age'] === '' ? undefined : parseLength(flags['max-age'], '--max-age');
+      flags['max-age'] === '' ? undefined : parseAge(flags['max-age'], '--max-age');
     const listing = await listBackups(location, warningsTo(this.terminal)).catch(failBackup);
     await this.#print(listing, flags.spans);
     const problem = maxAgeMillis === undefined ? undefined : listing.ageProblem(maxAgeMillis);

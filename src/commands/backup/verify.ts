@@ -1,5 +1,5 @@
+import { parseAge, parseKeptPeriod } from '../../base/duration.js';
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
-import { parseLength } from '../../base/period.js';
 import { isFile } from '../../base/platform/files/path-kinds.js';
 import { isLatest, type RecoveryTarget } from '../../base/recovery-target.js';
 import { ToolError } from '../../base/tool-error.js';
@@ -190,7 +190,7 @@ async function atRestConfigs(
 function demandOf(window: string, maxAge: string): CheckOptions['demand'] {
   if (window + maxAge === '') return undefined;
   return {
-    windowMillis: window === '' ? 0 : parseLength(window, '--window'),
-    maxAgeMillis: parseLength(maxAge || DEFAULT_MAX_AGE, '--max-age'),
+    windowMillis: window === '' ? 0 : parseKeptPeriod(window, '--window'),
+    maxAgeMillis: parseAge(maxAge || DEFAULT_MAX_AGE, '--max-age'),
   };
 }

@@ -1,3 +1,4 @@
+import { unitMillis } from '../../../base/duration.js';
 import { safeJsonString } from '../../../base/plain-value.js';
 import { ToolError } from '../../../base/tool-error.js';
 
@@ -14,18 +15,6 @@ const YEAR_MILLIS = 365.25 * DAY_MILLIS;
 const MAX_AGE_MILLIS = 500 * YEAR_MILLIS;
 const MAX_TEXT_LENGTH = 100;
 
-/** The units of Go, systemd and git. A month and a year have systemd's lengths. */
-const UNITS: readonly (readonly [RegExp, number])[] = [
-  [/^(us|usec)$/, 0.001],
-  [/^(ms|msec)$/, 1],
-  [/^(s|secs?|seconds?)$/, 1000],
-  [/^(m|mins?|minutes?)$/, 60_000],
-  [/^(h|hrs?|hours?)$/, HOUR_MILLIS],
-  [/^(d|days?)$/, DAY_MILLIS],
-  [/^(w|weeks?)$/, 7 * DAY_MILLIS],
-  [/^months?$/, YEAR_MILLIS / 12],
-  [/^(y|years?)$/, YEAR_MILLIS],
-];
 const COUNTS = 'one two three four five six seven eight nine ten';
 const MONTHS =
   'january february march april may june july august september october november december';
@@ -109,7 +98,7 @@ function readAge(text: string): number | undefined {
   );
   let age = 0;
   const rest = counted.replace(/(\d+(?:\.\d+)?)[ .]?([a-z]+),?[ .]?/g, (_, count, unit) => {
-    age += Number(count) * (UNITS.find(([names]) => names.test(unit))?.[1] ?? Number.NaN);
+    age += Number(count) * (unitMillis(unit) ?? Number.NaN);
     return '';
   });
   if (rest === counted || !(age <= MAX_AGE_MILLIS)) return undefined;
