@@ -1,16 +1,17 @@
 import { boolFlag, type FlagValues, type ValueType, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { shellWord } from '../base/shell-word.js';
+import { requireNoShortfall } from '../base/shortfall.js';
 import { failureAsInShell } from '../cli/exec/program-exit.js';
 import { seedKind, writeSeedKeys } from '../cli/exec/seed.js';
 import { serverArguments } from '../cli/exec/server-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { stateOfSource } from '../cli/files/member-state.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { ignoringSignals } from '../cli/frame/terminal/interruption.js';
 import { type ProgramFailure, runProgram } from '../cli/frame/terminal/run-program.js';
-import { databaseOnlyPath } from '../cli/sources/database-only.js';
 import { namedSource } from '../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { Cluster, type ClusterRequest } from '../testing/cluster.js';
@@ -62,7 +63,7 @@ const FLAGS = {
   seed: valueFlag(
     'string',
     '',
-    'data to start with: a snapshot, a directory or bucket of backups, or a file that "import" reads',
+    'data to start with: a snapshot, a data directory, a directory or bucket of backups, or a file that "import" reads',
     { ifRepeated: 'refuse' },
   ),
   ...SOURCE_FLAGS,
@@ -169,9 +170,11 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     };
     if (kind === 'snapshot') {
       const source = namedSource(seed, { terminal: this.terminal, flags, format: 'simple', state });
-      return withSource(source, async (snapshot) =>
-        this.#restoreCluster(await databaseOnlyPath(snapshot, this.terminal), request),
-      );
+      return withSource(source, async (snapshot) => {
+        const { path, shortfalls } = await stateOfSource(snapshot);
+        requireNoShortfall(shortfalls, 'the program was not started');
+        return this.#restoreCluster(path, request);
+      });
     }
     requireNoBackups('--seed', state);
     if (kind === 'none') return start(request);

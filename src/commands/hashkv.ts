@@ -1,10 +1,11 @@
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
+import { requireNoShortfall, type Shortfall } from '../base/shortfall.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { stateOfSource } from '../cli/files/member-state.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import { databaseOnlyPath } from '../cli/sources/database-only.js';
 import { argumentsOf, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
 import { namedSource } from '../cli/sources/named-source.js';
 import { UNPACK_FLAGS } from '../cli/sources/source-flags.js';
@@ -24,7 +25,7 @@ const FLAGS = {
 export default class HashKv extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Shows a hash of the keys and history in a file';
   static override description =
-    'Hashes the keys and history in a database file, a snapshot or a data directory. A member with this database returns the same hash. The file is only read, so a server may be using it.';
+    'Hashes the keys and history in a database file, a snapshot, or a data directory with the changes in its WAL. A member with this database returns the same hash. The file is only read, so a server may be using it.';
   static override formats = ['simple', 'table', 'json', 'fields'] as const;
   static override usage = 'hashkv <filename>';
   static override examples = ['<%= config.bin %> hashkv backup.db'];
@@ -41,6 +42,7 @@ export default class HashKv extends DatabaseCommand<typeof FLAGS> {
       const message = `accepts 1 arg(s), received ${positionals.length}`;
       throw new CommandFailure(ExitCode.Error, message);
     }
+    let shortfalls: readonly Shortfall[] = [];
     await this.print(async (printer) => {
       const { format } = printer;
       const state = flags.rev > 0 ? { revision: flags.rev } : {};
@@ -51,14 +53,15 @@ export default class HashKv extends DatabaseCommand<typeof FLAGS> {
         state,
         readsRevisions: true,
       });
-      const { hash, revision, compactRevision } = await withSource(source, (opened) =>
-        this.reading('hashing', async (onProgress) =>
-          fileHashKv(nodeFs, await databaseOnlyPath(opened, this.terminal), flags.rev, {
-            onProgress,
-          }),
-        ),
-      );
+      const { hash, revision, compactRevision } = await withSource(source, async (opened) => {
+        const found = await stateOfSource(opened, this.invocation.program, state.revision);
+        shortfalls = found.shortfalls;
+        return this.reading('hashing', (onProgress) =>
+          fileHashKv(nodeFs, found.path, flags.rev, { onProgress }),
+        );
+      });
       return printer.fileHashKv({ hash, hashRevision: revision, compactRevision });
     });
+    requireNoShortfall(shortfalls);
   }
 }

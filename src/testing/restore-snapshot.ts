@@ -1,8 +1,11 @@
 import { join } from 'node:path';
+import { CleanupStack } from '../base/cleanup-stack.js';
 import { silentLogger } from '../base/logger.js';
 import type { Fs } from '../base/platform/files/fs.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
+import { temporaryDirectory } from '../base/platform/files/temporary-directory.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
+import { requireNoShortfall } from '../base/shortfall.js';
 import { makeDirectories, memberDirectories } from '../member/bootstrap/directories.js';
 import { identities, type NewMember } from '../member/bootstrap/new-member.js';
 import type { ServerConfig } from '../server/config/server-config.js';
@@ -15,13 +18,29 @@ import {
   restoreSnapshot,
   writeRestoredLog,
 } from '../tools/files/snapshot-restore/snapshot-restore.js';
+import { memberState } from '../tools/replay/state/member-state.js';
 
 /**
- * Creates the data directory of a member from a file that `snapshot save` wrote, or from a member's
- * database file, which has no checksum.
- * @throws the same errors as `restoreSnapshot`
+ * Creates the data directory of a member from a file that `snapshot save` wrote, from a member's
+ * database file, which has no checksum, or from a data directory with its WAL.
+ * @throws ShortfallError if a data directory may lack its last changes; the errors of
+ *   `restoreSnapshot`
  */
-export async function restoreMember(path: string, config: ServerConfig): Promise<void> {
+export async function restoreMember(source: string, config: ServerConfig): Promise<void> {
+  const cleanups = new CleanupStack();
+  try {
+    const { path, shortfalls } = await memberState(nodeFs, source, {
+      temporaryDirectory: async () =>
+        (await cleanups.own(temporaryDirectory('etcdkit-testing-'), (made) => made.remove())).path,
+    });
+    requireNoShortfall(shortfalls);
+    await restoreFile(path, config);
+  } finally {
+    await cleanups.unwind();
+  }
+}
+
+async function restoreFile(path: string, config: ServerConfig): Promise<void> {
   const size = (await nodeFs.stat(path))?.size ?? 0;
   await restoreSnapshot({
     fs: nodeFs,

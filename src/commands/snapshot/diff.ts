@@ -2,14 +2,15 @@ import { boolFlag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
 import { joinKeys, type KeyDifference } from '../../base/key-join.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { CommandFailure } from '../../cli/exit.js';
+import { stateOfSource } from '../../cli/files/member-state.js';
 import { twoArguments } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { SourceCommand } from '../../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { JsonObject } from '../../cli/output/go-json.js';
 import { diffTrouble, EXIT_DIFFERENT } from '../../cli/read/diff-exit.js';
-import { databaseOnlyPath } from '../../cli/sources/database-only.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { UNPACK_FLAGS } from '../../cli/sources/source-flags.js';
 import { type LiveEntry, liveEntries } from '../../tools/files/keys/live-entries.js';
@@ -28,7 +29,7 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
   static override summary =
     'Shows which keys differ between two snapshots, data directories or servers';
   static override description =
-    'Shows which keys were added (+), removed (-) or changed (~) between two snapshots, backups, database files, data directories or running servers (of which a snapshot is fetched). A key counts as changed if its value or lease differs. Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
+    'Shows which keys were added (+), removed (-) or changed (~) between two snapshots, backups, database files, data directories or running servers (of which a snapshot is fetched). A key counts as changed if its value or lease differs. Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error; and with 7 if a data directory may lack its last changes.';
   static override formats = ['simple', 'json'] as const;
   static override hasNumericIds = true;
   static override usage = 'snapshot diff <before> <after>';
@@ -62,15 +63,12 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
   async #compare(before: Source, after: Source, asJson: boolean, comparesRevisions: boolean) {
     const equality = comparesRevisions ? 'revisions' : 'lease';
     const counts = { added: 0, removed: 0, changed: 0 };
-    const paths = [
-      await databaseOnlyPath(before, this.terminal),
-      await databaseOnlyPath(after, this.terminal),
-    ] as const;
+    const states = [await stateOfSource(before), await stateOfSource(after)] as const;
     await this.reading('comparing', async (onProgress) => {
       const entriesOf = async (source: Source, path: string) =>
         liveEntries(nodeFs, path, { temporary: await source.temporaryDirectory(), onProgress });
-      const left = await entriesOf(before, paths[0]);
-      const right = await entriesOf(after, paths[1]);
+      const left = await entriesOf(before, states[0].path);
+      const right = await entriesOf(after, states[1].path);
       let waiting: string[] = [];
       for await (const difference of joinKeys(left, right, equality)) {
         if (difference.kind === 'equal') continue;
@@ -83,6 +81,7 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
       waiting.push(summary(counts, asJson));
       await this.write(`${waiting.join('\n')}\n`);
     });
+    requireNoShortfall(states.flatMap(({ shortfalls }) => shortfalls));
     return counts;
   }
 }

@@ -1,15 +1,16 @@
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { fileFailure } from '../../cli/file-failure.js';
+import { stateOfSource } from '../../cli/files/member-state.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { ProgressLine } from '../../cli/frame/terminal/progress-line.js';
 import { isJson } from '../../cli/reading.js';
-import { databaseOnlyPath } from '../../cli/sources/database-only.js';
 import { argumentsOf, MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 import { namedSource } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
@@ -46,6 +47,7 @@ keys, its size, and its storage version.`;
       argumentsOf(input),
       'snapshot status requires exactly one argument',
     );
+    let shortfalls: readonly Shortfall[] = [];
     await this.print(async (printer) => {
       const { format } = printer;
       const source = namedSource(name, {
@@ -54,11 +56,14 @@ keys, its size, and its storage version.`;
         format,
         state: chosenState(flags),
       });
-      const status = await withSource(source, async (opened) =>
-        this.#status(await databaseOnlyPath(opened, this.terminal), !isJson(format)),
-      );
+      const status = await withSource(source, async (opened) => {
+        const found = await stateOfSource(opened, this.invocation.program);
+        shortfalls = found.shortfalls;
+        return this.#status(found.path, !isJson(format));
+      });
       return printer.snapshotStatus(status);
     });
+    requireNoShortfall(shortfalls);
   }
 
   async #status(path: string, showsProgress: boolean): Promise<SnapshotSummary> {

@@ -14,14 +14,16 @@ import {
 import { silentLogger } from '../../../base/logger.js';
 import { temporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { requireNoShortfall } from '../../../base/shortfall.js';
 import type { ServeEnd, ServeHost } from '../../../server/serve.js';
+import { damageShortfall } from '../../../tools/sources/completeness.js';
 import { withSource } from '../../../tools/sources/open/open-source.js';
 import { copyData } from '../../../tools/sources/read-only-copy.js';
 import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
+import { stateOfSource } from '../../files/member-state.js';
 import { parseArguments } from '../../frame/args/flag-set.js';
 import { ProgressLine } from '../../frame/terminal/progress-line.js';
 import type { Terminal } from '../../frame/terminal/terminal.js';
-import { databaseOnlyPath } from '../../sources/database-only.js';
 import { namedSource } from '../../sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../sources/source-flags.js';
 
@@ -126,7 +128,7 @@ function flagValue(flags: readonly string[], name: string): string | undefined {
 
 /**
  * Serves etcd's API on a copy of the data in a temporary directory, until a signal ends the server.
- * @throws CommandFailure if the data cannot be read
+ * @throws CommandFailure if the data cannot be read; ShortfallError at the end if it is damaged
  */
 export async function serveReadOnly(
   { flags, sourceFlags }: ReadOnlyCommand,
@@ -157,7 +159,8 @@ export async function serveReadOnly(
     const directory = temporary.path;
     const request = { atRevision: state.revision, withoutAuth, directory, cluster, onProgress };
     const copied = await withSource(namedSource(source, options), async (opened) => {
-      const path = await databaseOnlyPath(opened, terminal);
+      const { path, shortfalls } = await stateOfSource(opened, 'etcdkit', state.revision);
+      requireNoShortfall(shortfalls, 'nothing is served');
       const made = await copyData({ ...request, source: path, logger: silentLogger }).catch(
         (error: unknown) => {
           const message = `${source}: ${errorMessage(error)}`;
@@ -172,7 +175,7 @@ export async function serveReadOnly(
     progress.end();
     for (const { file, reason } of copied.damage) terminal.error(`${file}: ${reason}\n`);
     const shown = `${source} at revision ${copied.revision}`;
-    return await runServe(serverArguments(flags, copied.dataDirectory), {
+    const end = await runServe(serverArguments(flags, copied.dataDirectory), {
       ...host,
       // Ignore the environment: variables such as ETCD_WAL_DIR point to another server's data.
       environment: {},
@@ -180,6 +183,8 @@ export async function serveReadOnly(
       onServing: (addresses) =>
         terminal.error(`serving ${shown} on ${addresses.join(', ')}, read-only\n`),
     });
+    requireNoShortfall(copied.damage.map(damageShortfall), 'the data that was served may be wrong');
+    return end;
   } finally {
     progress.end();
     await temporary.remove();

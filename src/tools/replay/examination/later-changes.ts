@@ -2,6 +2,7 @@ import { keyBytes } from '../../../base/bytes.js';
 import { counted } from '../../../base/counted.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { shellWord } from '../../../base/shell-word.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import { shownKey } from '../../../base/shown-key.js';
 import {
   type LoggedRequest,
@@ -17,7 +18,9 @@ import type { LogReader } from '../../../storage/offline/log-reader.js';
 import { databasePath } from '../../files/database/database.js';
 import { isMemberFileError } from '../../files/members/member-file-error.js';
 import { outdatedPhrase, snapshotIndexOf } from '../../files/members/outdated-database.js';
+import { recordedMismatch } from '../../files/members/recorded-mismatch.js';
 import { MemberLog } from '../outcomes/member-log.js';
+import type { writeLatest } from '../state/replayed-file.js';
 import { changesState, type Lag } from './database-lag.js';
 
 /*
@@ -45,16 +48,49 @@ export async function writeCaughtUp(
   path: string,
   acceptsOutdated: boolean,
 ): Promise<CaughtUp | undefined> {
-  try {
+  return orUnusable(async () => {
     const outdated = await outdatedPhrase(fs, await databasePath(fs, dataDirectory, walDirectory));
     if (outdated !== undefined && !acceptsOutdated) return undefined;
-    const log = await MemberLog.open(fs, walDirectory, { dataDirectory });
-    const caughtUp = await applyCommitted(fs, log, path).finally(() => log.close());
+    const { writeHistory } = await import('../state/replayed-file.js');
+    const applied = await applyCommitted(fs, { dataDirectory, walDirectory, path }, writeHistory);
+    if (applied === undefined) return undefined;
+    const caughtUp = {
+      path: applied.path,
+      warning: applied.leftOut && `Warning: ${applied.leftOut}`,
+    };
     const names = await fs.readDirectory(snapDirectoryOf(dataDirectory));
     const isBehindSnapshot = names.some((name) => snapshotIndexOf(name) > appliedIndex);
-    if (caughtUp === undefined || (outdated === undefined && !isBehindSnapshot)) return caughtUp;
+    if (outdated === undefined && !isBehindSnapshot) return caughtUp;
     const advice = `Warning: the database ${outdated ?? 'is older than its last Raft snapshot'}. Its later changes are read from the WAL. "etcdkit salvage ${shellWord(dataDirectory)} --to NEW.db" makes a snapshot with all of them.`;
     return { ...caughtUp, warning: [advice, caughtUp.warning].filter(Boolean).join('\n') };
+  });
+}
+
+/**
+ * Like {@link writeCaughtUp}, for a caller that takes the result for the member's own database. It
+ * has the later compactions and changes of members too.
+ */
+export async function writeLatestState(
+  fs: Fs,
+  { dataDirectory }: Lag,
+  path: string,
+): Promise<{ readonly path?: string | undefined; readonly shortfalls: Shortfall[] } | undefined> {
+  return orUnusable(async () => {
+    if (await outdatedPhrase(fs, await databasePath(fs, dataDirectory))) return undefined;
+    const { writeLatest } = await import('../state/replayed-file.js');
+    const places = { dataDirectory, walDirectory: dataDirectory, path };
+    const applied = await applyCommitted(fs, places, writeLatest);
+    if (applied === undefined) return undefined;
+    const shortfalls = applied.path ? await recordedMismatch(fs, dataDirectory) : [];
+    if (applied.leftOut) shortfalls.push({ kind: 'unconfirmed', text: applied.leftOut });
+    return { path: applied.path, shortfalls };
+  });
+}
+
+/** Returns undefined if the member's files cannot be used. */
+async function orUnusable<T>(work: () => Promise<T>): Promise<T | undefined> {
+  try {
+    return await work();
   } catch (error) {
     if (isMemberFileError(error) || isUnusable(error)) return undefined;
     if (error instanceof DatabaseChangedError) return undefined;
@@ -64,20 +100,24 @@ export async function writeCaughtUp(
 
 async function applyCommitted(
   fs: Fs,
-  { reader, facts }: MemberLog,
-  path: string,
-): Promise<CaughtUp | undefined> {
-  if (!facts || lastSoundIndex(reader.outline, facts.appliedIndex) < endOf(reader.outline))
-    return undefined;
-  const { committedIndex } = await import('../../../member/replay/outcomes/log-outcomes.js');
-  const { writeHistory } = await import('../state/replayed-file.js');
-  const committed = await committedIndex(reader, facts);
-  const pending = await uncommittedWarning(reader, committed, changesState);
-  const warning = pending && `Warning: ${pending}`;
-  // Without a warning, it is a `.snap` file that shows later changes, which the WAL has lost.
-  if (committed <= facts.appliedIndex) return warning === undefined ? undefined : { warning };
-  const isWritten = await writeHistory({ fs, path, base: { fs, path: facts.path } }, reader, facts);
-  return isWritten ? { path, warning } : undefined;
+  { dataDirectory, walDirectory, path }: Record<'dataDirectory' | 'walDirectory' | 'path', string>,
+  write: typeof writeLatest,
+): Promise<{ readonly path?: string; readonly leftOut: string | undefined } | undefined> {
+  const log = await MemberLog.open(fs, walDirectory, { dataDirectory });
+  try {
+    const { reader, facts } = log;
+    if (!facts || lastSoundIndex(reader.outline, facts.appliedIndex) < endOf(reader.outline))
+      return undefined;
+    const { committedIndex } = await import('../../../member/replay/outcomes/log-outcomes.js');
+    const committed = await committedIndex(reader, facts);
+    const leftOut = await uncommittedWarning(reader, committed, changesState);
+    // If nothing is left out, it is a `.snap` file that shows later changes, which the WAL has lost.
+    if (committed <= facts.appliedIndex) return leftOut === undefined ? undefined : { leftOut };
+    const isWritten = await write({ fs, path, base: { fs, path: facts.path } }, reader, facts);
+    return isWritten ? { path, leftOut } : undefined;
+  } finally {
+    await log.close();
+  }
 }
 
 /** Names the requests after the entry `committed` that matter to an answer, if there are any. */

@@ -2,6 +2,8 @@ import { type KeyText, keyText } from '../../../base/bytes.js';
 import { CleanupStack } from '../../../base/cleanup-stack.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { applyMembershipChange } from '../../../member/membership/apply-conf-change.js';
+import { Cluster } from '../../../member/membership/cluster.js';
 import { committedIndex } from '../../../member/replay/outcomes/log-outcomes.js';
 import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
 import type { StoredFacts } from '../../../member/replay/outcomes/stored-facts.js';
@@ -13,6 +15,7 @@ import { LmdbBackend } from '../../../storage/backend/lmdb.js';
 import { writeBuckets } from '../../../storage/bbolt/stream-file.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import type { DatabaseView } from '../../../storage/offline/database.js';
+import type { EntryRange } from '../../../storage/offline/log-reader.js';
 import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { openDatabase } from '../../files/database/database.js';
 import { pageProgress } from '../../files/database/file-hash.js';
@@ -105,6 +108,41 @@ export async function writeHistory(
     { ...file, valueKeys },
     async (replay) => (await applyEntries(replay, log, range)) >= range.to,
   );
+}
+
+/**
+ * Like {@link writeHistory}, but the result is what the member itself would have stored: it has the
+ * compactions, and the changes of the members.
+ */
+export async function writeLatest(
+  file: Omit<ReplayedFile, 'valueKeys'>,
+  log: EntryLog,
+  facts: StoredFacts,
+): Promise<boolean> {
+  const range = { from: facts.appliedIndex + 1, to: await committedIndex(log, facts) };
+  const { valueKeys } = await LogContents.of(log);
+  return writeReplayed({ ...file, valueKeys }, async (replay) => {
+    const reached = await applyEntries(replay, log, range);
+    replay.markCompacted(replay.store.compactRevision);
+    await applyMembers(replay, log, range);
+    return reached >= range.to;
+  });
+}
+
+/** A replay leaves the members as they are, but a restore may take its new members from them. */
+async function applyMembers({ backend }: Replay, log: EntryLog, range: EntryRange): Promise<void> {
+  const cluster = new Cluster(0n, 0n, backend);
+  cluster.restore();
+  await log.entries((entry) => {
+    const logged = loggedRequestOf(entry);
+    if (logged.kind === 'conf') {
+      // The log does not tell the member's --max-learners, and a restore ignores learners.
+      applyMembershipChange(cluster, { ...entry, data: Buffer.from(entry.data) }, Infinity);
+    } else if (logged.kind === 'clusterMemberAttrSet') {
+      const { name = '', clientUrls = [] } = logged.request.memberAttributes ?? {};
+      cluster.setAttributes(logged.request.memberID, name, clientUrls);
+    }
+  }, range);
 }
 
 /**

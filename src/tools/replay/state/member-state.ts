@@ -1,0 +1,87 @@
+import { join, resolve } from 'node:path';
+import { isSystemError } from '../../../base/platform/errno.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { shellWord } from '../../../base/shell-word.js';
+import type { Shortfall } from '../../../base/shortfall.js';
+import { openKeyspace } from '../../../storage/offline/keyspace.js';
+import { databasePath, withDatabase } from '../../files/database/database.js';
+import type { Lag } from '../examination/database-lag.js';
+
+/*
+ * A data directory means its database together with its WAL, which has the changes that a crashed
+ * member had acknowledged but not yet stored. This file gives that state to the commands that need
+ * it as one database file, such as a restore. The code that reads a WAL is large, and is loaded only
+ * for a directory.
+ */
+
+export interface MemberStateOptions {
+  /** What the user calls the directory, if its path is that of a temporary copy. */
+  readonly name?: string | undefined;
+  /** Returns an empty directory that the caller removes. */
+  readonly temporaryDirectory: () => Promise<string>;
+  /** The last revision that the caller reads. The WAL is not needed if the database has it. */
+  readonly revision?: number | undefined;
+}
+
+export interface MemberState {
+  /** The path that was given, or a temporary database with the changes of the WAL. */
+  readonly path: string;
+  /** Whether a directory was given. A member's database has no hash at its end, as a snapshot has. */
+  readonly isOfDirectory: boolean;
+  /** Why the state may not be the member's last. */
+  readonly shortfalls: readonly Shortfall[];
+}
+
+/**
+ * Returns a database with the latest state at a path. Whoever names a file gets it as it is.
+ * @throws ErrnoException if the temporary database cannot be written
+ */
+export async function memberState(
+  fs: Fs,
+  path: string,
+  options: MemberStateOptions,
+): Promise<MemberState> {
+  if (!(await isDirectory(fs, path))) return { path, isOfDirectory: false, shortfalls: [] };
+  const stored = { path, isOfDirectory: true, shortfalls: [] };
+  const { lastingLagOf, lagText } = await import('../examination/database-lag.js');
+  const lag = await lastingLagOf(fs, path);
+  if (lag === undefined || (await hasRevision(fs, path, options.revision))) return stored;
+
+  const { writeLatestState } = await import('../examination/later-changes.js');
+  const copy = join(await options.temporaryDirectory(), 'db');
+  const latest = lag.fault === undefined ? await writeLatestState(fs, lag, copy) : undefined;
+  // The member's own database is then the newer one, and the copy may mix two states.
+  if (await lag.hasGoneOn?.()) return stored;
+  const hint = await storedHint(fs, path, lag, options.name);
+  if (latest === undefined) {
+    const text = lagText(lag, { path, name: options.name, readsWal: false });
+    return { ...stored, shortfalls: [{ kind: 'stale-database', text, hint }] };
+  }
+  const named = (text: string) => text.replaceAll(path, () => options.name ?? path);
+  const salvage = `"etcdkit salvage ${shellWord(options.name ?? lag.dataDirectory)} --to NEW.db" makes a snapshot with all that this member has`;
+  const shortfalls = latest.shortfalls.map(({ kind, text }) => {
+    return { kind, text: named(text), hint: `${salvage}; ${hint}` };
+  });
+  return { ...stored, path: latest.path ?? path, shortfalls };
+}
+
+async function storedHint(fs: Fs, path: string, lag: Lag, name = path): Promise<string> {
+  const isCopy = resolve(name) !== resolve(path);
+  const file = isCopy ? 'in member/snap' : shellWord(await databasePath(fs, lag.dataDirectory));
+  return `to use the database as it is, name the file ${file}`;
+}
+
+async function hasRevision(fs: Fs, path: string, revision: number | undefined): Promise<boolean> {
+  if (revision === undefined) return false;
+  return revision <= (await withDatabase(fs, path, openKeyspace)).currentRevision;
+}
+
+async function isDirectory(fs: Fs, path: string): Promise<boolean> {
+  try {
+    return (await fs.stat(path))?.isDirectory === true;
+  } catch (error) {
+    // The caller opens the path next, and reports this in its own words.
+    if (isSystemError(error)) return false;
+    throw error;
+  }
+}
