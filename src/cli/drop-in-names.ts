@@ -5,15 +5,18 @@
  */
 
 import {
+  existsSync,
   lstatSync,
   readdirSync,
   readlinkSync,
   realpathSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
 } from 'node:fs';
-import { basename, dirname, join, relative, resolve } from 'node:path';
+import { basename, delimiter, dirname, join, relative, resolve } from 'node:path';
+import { isSystemError } from '../base/platform/errno.js';
 import { newPartPath } from '../base/platform/files/part-files.js';
 
 /** Names of etcd's programs that this package can replace. */
@@ -25,6 +28,9 @@ export const DROP_IN_NAMES = [
   'etcd-dump-db',
   'etcd-dump-metrics',
 ] as const;
+
+/** The bits of a file's mode that let anybody run it. */
+const EXECUTABLE = 0o111;
 
 export type DropInName = (typeof DROP_IN_NAMES)[number];
 
@@ -63,6 +69,37 @@ export function linkName(name: DropInName, options: LinkOptions): LinkOutcome {
   if (target === undefined) symlinkSync(toProgram, link);
   else replaceByLink(toProgram, link);
   return 'linked';
+}
+
+/** Whether the value of PATH has a directory, under any of its names. */
+export function isOnPath(directory: string, searchPath: string): boolean {
+  const realPath = (path: string) => (existsSync(path) ? realpathSync(path) : resolve(path));
+  return searchPath.split(delimiter).map(realPath).includes(realPath(directory));
+}
+
+/**
+ * Returns another program of this name on the PATH, which a new link could hide. The next start of
+ * `etcd` would then run etcdkit, and convert the member's data directory.
+ * @returns undefined if there is none, or if the link's place is not free anyway
+ */
+export function otherProgram(
+  name: DropInName,
+  { programs, directory }: LinkOptions,
+  searchPath: string,
+): string | undefined {
+  if (linkTarget(join(directory, name)) !== undefined) return undefined;
+  const own = join(programs, `${name}.js`);
+  const candidates = searchPath.split(delimiter).map((each) => resolve(each, name));
+  return candidates.find((path) => {
+    try {
+      const stats = statSync(path);
+      return stats.isFile() && (stats.mode & EXECUTABLE) !== 0 && realpathSync(path) !== own;
+    } catch (error) {
+      // A shell too passes over what it cannot reach.
+      if (isSystemError(error)) return false;
+      throw error;
+    }
+  });
 }
 
 /**

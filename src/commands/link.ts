@@ -2,11 +2,14 @@ import { dirname, join, resolve } from 'node:path';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { removeAbandonedParts } from '../base/platform/files/part-files.js';
+import { shellWord } from '../base/shell-word.js';
 import {
   DROP_IN_NAMES,
   type DropInName,
+  isOnPath,
   type LinkOutcome,
   linkName,
+  otherProgram,
   programsOf,
   unlinkName,
 } from '../cli/drop-in-names.js';
@@ -37,7 +40,7 @@ const TEXTS: Readonly<Record<LinkOutcome, string>> = {
 export default class Link extends BaseCommand<typeof FLAGS> {
   static override summary = 'Makes etcdkit available as etcd, etcdctl, etcdutl and others';
   static override description =
-    `Creates links to etcdkit under the names of etcd's programs (${DROP_IN_NAMES.join(', ')}), or only under the given names, in the directory of etcdkit. If another program already has a name, it is not changed and the exit code is 1; --force replaces it. Run "etcdkit link --remove" before you uninstall the package.`;
+    `Creates links to etcdkit under the names of etcd's programs (${DROP_IN_NAMES.join(', ')}), or only under the given names, in the directory of etcdkit. If another program has a name there or elsewhere on the PATH, that name is not linked and the exit code is 1. Give the name to link it beside a program elsewhere; --force also replaces one in the directory. Run "etcdkit link --remove" before you uninstall the package.`;
   static override usage = 'link [name...]';
   static override examples = [
     '<%= config.bin %> link',
@@ -59,8 +62,20 @@ export default class Link extends BaseCommand<typeof FLAGS> {
     const names = namesOf(input.positionals);
     if (!remove) await nodeFs.makeDirectory(directory, { recursive: true });
     if (force) await removeAbandonedParts(nodeFs, directory);
+    const searchPath = this.terminal.environment.PATH ?? '';
+    const mayHide = dir === '' || isOnPath(directory, searchPath);
+    const sparesOthers = mayHide && input.positionals.length === 0 && !remove && !force;
     let isTaken = false;
     for (const name of names) {
+      const other = sparesOthers
+        ? otherProgram(name, { programs, directory }, searchPath)
+        : undefined;
+      if (other !== undefined) {
+        const command = `etcdkit link ${name}${dir === '' ? '' : ` --dir ${shellWord(dir)}`}`;
+        this.terminal.out(`${other} ${TEXTS.taken}; to link the name anyway: ${command}\n`);
+        isTaken = true;
+        continue;
+      }
       const outcome = remove
         ? unlinkName(name, { programs, directory })
         : linkName(name, { programs, directory, force });

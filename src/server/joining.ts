@@ -1,8 +1,10 @@
+import { join as joinPath } from 'node:path';
 import type { Logger } from '../base/logger.js';
 import { failureText } from '../base/platform/files/file-error-text.js';
 import type { MemberPlan } from '../member/bootstrap/bootstrap-options.js';
 import type { MemberDirectories } from '../member/bootstrap/directories.js';
 import type { OpenMemberOptions } from '../member/bootstrap/open-member.js';
+import { IMPORTED_DATABASE } from '../member/database-choice/choose-database.js';
 import type { LocalMember } from '../member/local-member.js';
 import { parseRelease } from '../member/membership/cluster-version.js';
 import { formatId } from '../member/membership/member.js';
@@ -84,8 +86,9 @@ export class Joining {
   async holdVersion({ cluster }: LocalMember): Promise<string | undefined> {
     const { config } = this.#options;
     let { record } = this.#file;
-    if (record === undefined && config.join !== undefined) {
-      // The directory comes from elsewhere, for example from the etcd that ran here.
+    if (record === undefined && (config.join !== undefined || (await this.#isImported()))) {
+      // The directory comes from elsewhere, for example from the etcd that ran here. Nobody has
+      // asked for an upgrade, after which that etcd could no longer join.
       record = { max_cluster_version: limitAt(parseRelease(cluster.version)), finished: true };
     }
     if (record !== undefined) {
@@ -101,6 +104,12 @@ export class Joining {
       );
     }
     return limit;
+  }
+
+  /** The renamed database also shows an import whose start was interrupted before this step. */
+  async #isImported(): Promise<boolean> {
+    const { platform, directories } = this.#options;
+    return (await platform.fs.stat(joinPath(directories.snap, IMPORTED_DATABASE))) !== undefined;
   }
 
   /**

@@ -21,6 +21,6 @@ export const JOINING = {
   'max-cluster-version': valueFlag(
     oneOf('3.4', '3.5', '3.6', '3.7'),
     '',
-    'Keep the cluster version from rising above this: 3.4 to 3.7. Replaces the limit that --join sets.',
+    'Keep the cluster version from rising above this: 3.4 to 3.7. Replaces the limit that --join or an import from etcd sets.',
   ),
 };

@@ -8,8 +8,8 @@ const FILE = 'join.json';
 const ID = /^[0-9a-f]{1,16}$/;
 
 /**
- * What `--join` must remember across starts. It is written before the cluster is changed. Ids are
- * hexadecimal.
+ * What `--join` must remember across starts. It is written before the cluster is changed. A
+ * directory that was imported from etcd has one too, for its cluster version. Ids are hexadecimal.
  */
 export interface JoinRecord {
   /** The cluster that this member adds itself to; absent if it became a member in another way. */

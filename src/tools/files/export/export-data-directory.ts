@@ -3,6 +3,7 @@ import type { Logger } from '../../../base/logger.js';
 import { errnoError } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
+import { requireNoShortfall } from '../../../base/shortfall.js';
 import {
   chooseDatabase,
   UNDECIDED_REMEDY,
@@ -12,11 +13,11 @@ import type { BackendSnapshot } from '../../../storage/backend/backend.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../storage/backend/lmdb.js';
 import type { ImageSource } from '../../../storage/bbolt/image.js';
 import { writeBboltFile } from '../../../storage/bbolt/write-file.js';
-import { decodeImportRecord, IMPORT_RECORD_KEY } from '../../../storage/import-record.js';
 import { Snapshotter } from '../../../storage/snap/snapshotter.js';
 import { encodeV2Store } from '../../../storage/snap/v2-store-json.js';
 import { haveWal } from '../../../storage/wal/segments.js';
 import { WalWriter } from '../../../storage/wal/writer.js';
+import { recordedMismatch } from '../members/recorded-mismatch.js';
 import { RestoreTarget, type TakeDirectory } from '../snapshot-restore/restore-target.js';
 import { ExportError } from './export-error.js';
 import { exportedImage, verifyImage } from './exported-database.js';
@@ -38,6 +39,8 @@ export interface ExportOptions {
   readonly logger: Logger;
   /** An etcdkit data directory. Its server must be stopped. */
   readonly dataDirectory: string;
+  /** What the user calls it, if it is a temporary copy. */
+  readonly name?: string | undefined;
   /** The WAL directory of the member. */
   readonly walDirectory: string;
   /** The new data directory. It must be absent or empty. */
@@ -74,8 +77,8 @@ export interface ExportSummary {
  * in the database yet. The directory is written to a temporary name, checked, and then renamed, so
  * that it is either complete or absent. The source directory is not changed, except that a
  * temporary lock is added and leftovers from a crash are removed.
- * @throws ExportError, RestoreError (for the output), BackendOpenError, WalError, BboltError,
- *   DirectoryLockedError, ErrnoException
+ * @throws ExportError, ShortfallError, RestoreError (for the output), BackendOpenError, WalError,
+ *   BboltError, DirectoryLockedError, ErrnoException
  */
 export async function exportDataDirectory(options: ExportOptions): Promise<ExportSummary> {
   const { fs, dataDirectory, walDirectory, outputDirectory, takeDirectory } = options;
@@ -152,7 +155,7 @@ async function exportFrom(
   const versions = exportedVersions(snapshot, options.target);
   const { storeVersion, leftOut } = versions;
   const member = await readExportedMember({ ...options, snapshot, storeVersion });
-  warnOfMismatch(snapshot, options);
+  await requireNoMismatch(options);
   const target = await RestoreTarget.prepare(
     fs,
     outputDirectory,
@@ -175,14 +178,11 @@ async function exportFrom(
   }
 }
 
-/** The export has neither the import record nor the old entries, so nothing in it shows the damage. */
-function warnOfMismatch(snapshot: BackendSnapshot, { logger }: ExportOptions): void {
-  const mismatch = decodeImportRecord(snapshot.get('meta', IMPORT_RECORD_KEY))?.mismatch;
-  if (mismatch === undefined) return;
-  logger.warn(
-    'the database does not match the WAL; the export has the same damage, but no tool will find it there. Use "etcdkit salvage" with --format etcd instead',
-    { reason: mismatch.reason },
-  );
+async function requireNoMismatch(options: ExportOptions): Promise<void> {
+  const { fs, dataDirectory, walDirectory, name } = options;
+  const wal = walDirectory === join(dataDirectory, 'member', 'wal') ? undefined : walDirectory;
+  const mismatch = await recordedMismatch(fs, dataDirectory, name, wal);
+  requireNoShortfall(mismatch, 'nothing was written, because an export would hide the damage');
 }
 
 async function writeDatabase(
