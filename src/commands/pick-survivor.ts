@@ -1,5 +1,6 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
+import { requireNoShortfall } from '../base/shortfall.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
@@ -22,7 +23,7 @@ type Flags = typeof FLAGS;
 export default class PickSurvivor extends DatabaseCommand<Flags> {
   static override summary = 'Finds the best member to recover from after quorum loss';
   static override description =
-    'For disaster recovery after permanent quorum loss. Compares the WALs and the keys of the surviving members, and prints the command that recovers the cluster from the most up-to-date one. Changes nothing; the members must be stopped.';
+    'For disaster recovery after permanent quorum loss. Compares the WALs and the keys of the surviving members, and prints the command that recovers the cluster without dropping a write that one of them has. Changes nothing; the members must be stopped.';
   static override formats = ['simple', 'json', 'table'] as const;
   static override usage = 'pick-survivor <data dir>...';
   static override examples = ['<%= config.bin %> pick-survivor infra1.etcd infra2.etcd'];
@@ -54,6 +55,7 @@ export default class PickSurvivor extends DatabaseCommand<Flags> {
       await this.write(survivorAdvice(found, steps));
     }
     if (this.readsCopies) this.terminal.error(COPY_NOTE);
+    requireNoShortfall(found.shortfalls);
     if (best !== undefined) return;
     const hint = `this saves what is left: ${steps.salvage}`;
     const options = found.salvageable.length === 0 ? {} : { hint };

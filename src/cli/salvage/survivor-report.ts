@@ -29,13 +29,14 @@ interface RecoverySteps {
  * @param paths the same data directories as the user has typed them
  */
 export function recoverySteps(
-  { members, best, salvageable }: Survivors,
+  { members, best, hasLaterChanges, salvageable }: Survivors,
   places: readonly MemberPlace[],
   paths: readonly string[],
 ): RecoverySteps {
   const sources = salvageable.map((path) => ({ ...places[paths.indexOf(path)], path }));
   const salvage = salvageCommand(sources, best ? besideOf(best.path, 'new') : 'NEW_DATA_DIR');
   if (best === undefined) return { command: undefined, salvage };
+  if (hasLaterChanges && sources.length > 0) return { command: salvage, salvage };
   // The member ran etcd, but `etcd --force-new-cluster` would drop some of its entries or crash.
   // `etcdkit serve` could start from the directory, but would convert it to etcdkit's format. Only
   // a salvage gives the user a directory that etcd can use.
@@ -49,12 +50,9 @@ export function survivorTable(members: readonly Survivor[]): Buffer {
 
 /** Returns the lines below the table: how the members' keys differ, and what to do next. */
 export function survivorAdvice(found: Survivors, { command, salvage }: RecoverySteps): string {
-  const { members, best, differences } = found;
+  const { best, differences } = found;
   const lines = [
     ...differences.map(({ text }) => `${text}.`),
-    ...members
-      .filter(({ running }) => running)
-      .map(({ path }) => `A server is using ${path}: stop it, and compare again.`),
     ...(best && command ? instructions(found, best, command, salvage) : []),
   ];
   return lines.map((line) => `${printable(line)}\n`).join('');
@@ -67,38 +65,26 @@ function cells(survivor: Survivor): string[] {
   return [shownKey(argumentBytes(path)), memberId, ...numbers, shown];
 }
 
-/** Says which member to continue with, what that would lose, and how to go about it. */
+/** Says which member to continue with, and how to go about it. */
 function instructions(
-  { members: survivors, owner }: Survivors,
+  { hasLaterChanges, owner }: Survivors,
   best: Survivor,
   command: string,
   salvage: string,
 ): string[] {
-  const longest = Math.max(...survivors.map(({ lastIndex }) => lastIndex));
-  // `--force-new-cluster` drops the entries that the chosen member does not know to be committed.
-  // The leader may have committed them and answered its clients all the same.
-  const lost = longest - best.committedIndex;
   const most = `${shownKey(argumentBytes(best.path))} is the most up to date: it has all entries up to ${best.committedIndex}.`;
   if (command === salvage) {
+    const harm = hasLaterChanges
+      ? 'which would drop later writes that may have been acknowledged'
+      : 'with which etcd would drop entries of this member or stop';
     return [
       most,
-      'If enough members for a quorum can still start, start those. Otherwise do not use --force-new-cluster, with which etcd would drop entries of this member or stop. This builds a single-member cluster for etcd, and prints how to put it in place:',
+      `If enough members for a quorum can still start, start those. Otherwise do not use --force-new-cluster, ${harm}. This builds a single-member cluster from all that is left, and prints how to put it in place:`,
       `  ${salvage}`,
     ];
   }
   return [
     most,
-    ...(lost > 0
-      ? [
-          `The last ${lost === 1 ? 'entry' : `${lost} entries`} may have been acknowledged to clients, and would be lost. If enough members for a quorum can still start, start those instead: then nothing is lost. Otherwise \`${salvage}\` keeps them.`,
-        ]
-      : []),
-    ...survivors
-      .filter(({ committedIndex }) => committedIndex > best.committedIndex)
-      .map(
-        ({ path, committedIndex }) =>
-          `${shownKey(argumentBytes(path))} cannot be used, but had entries up to ${committedIndex}. \`etcdkit salvage\` may save more from it.`,
-      ),
     'Copy the directory, then continue with this member as a new single-member cluster. Add the other flags that it had, such as those for URLs and TLS:',
     `  ${command}`,
     ...(owner

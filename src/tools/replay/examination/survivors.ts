@@ -1,8 +1,11 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { formatId, isSoleVoter } from '../../../member/membership/member.js';
+import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
 import { endOf } from '../../../storage/offline/log-coverage.js';
 import { compareMembers, mismatchOf, pairText, reachOf, revisionOf } from './compare-members.js';
+import { changesState } from './database-lag.js';
 import { directoryPlace } from './directory-place.js';
 import type { Progress } from './examine-database.js';
 import { type OpenMember, withMembers } from './examine-member.js';
@@ -45,6 +48,11 @@ export interface Survivors {
   readonly members: readonly Survivor[];
   /** The member that keeps the most; undefined if none can start. */
   readonly best: Survivor | undefined;
+  /**
+   * Whether some member has changes that `best` does not know to be committed. Clients may have been
+   * told of them all the same, and `--force-new-cluster` drops them.
+   */
+  readonly hasLaterChanges: boolean;
   /** The user and group that own the files of `best`; undefined if that is the current user. */
   readonly owner: string | undefined;
   /** How the databases of each two members differ. The keys are in base64. */
@@ -56,6 +64,8 @@ export interface Survivors {
   }[];
   /** The paths from which anything can be salvaged, the one that gives the most first. */
   readonly salvageable: readonly string[];
+  /** A member that still runs may get further writes. */
+  readonly shortfalls: readonly Shortfall[];
 }
 
 /**
@@ -104,8 +114,36 @@ export async function examineSurvivors(
       )
       .map(({ files }) => files.dataDirectory);
     const owner = own && (await directoryPlace(fs, own.files)).owner;
-    return { members, best, owner, differences, salvageable };
+    const hasLaterChanges = best !== undefined && (await goBeyond(examined, best.committedIndex));
+    const shortfalls = members
+      .filter(({ running }) => running)
+      .map(({ path }): Shortfall => {
+        return {
+          kind: 'unconfirmed',
+          text: `A server is using ${path}: stop it, and compare again.`,
+        };
+      });
+    return { members, best, hasLaterChanges, owner, differences, salvageable, shortfalls };
   });
+}
+
+/** Whether any member has a change after an entry. The empty entries of an election are none. */
+async function goBeyond(members: readonly OpenMember[], index: number): Promise<boolean> {
+  for (const member of members) {
+    const { reader } = member;
+    const last = Math.max(lastIndexOf(member), member.database?.position?.appliedIndex ?? 0);
+    let harmless = 0;
+    if (last <= index) continue;
+    await reader?.entries(
+      (entry) => {
+        if (!changesState(loggedRequestOf(entry))) harmless += 1;
+      },
+      { from: index + 1 },
+    );
+    // An entry that cannot be read may be a change.
+    if (harmless < last - index) return true;
+  }
+  return false;
 }
 
 function survivorOf(examination: OpenMember): Survivor {

@@ -1,0 +1,56 @@
+import { renameSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { ClusterProcesses } from '../../support/cluster-processes.js';
+import { describeReleases } from '../../support/describe-releases.js';
+import { runLine } from '../../support/run-command.js';
+import { tempDir } from '../../support/temp-dir.js';
+
+const LAST = { key: '/app/last', serializable: true };
+
+async function pick(...directories: string[]) {
+  const { stdout, exitCode } = await runLine('etcdkit', [
+    'pick-survivor',
+    ...directories,
+    '-w=json',
+  ]);
+  return { exitCode, command: String(JSON.parse(String(stdout)).command) };
+}
+
+describeReleases('pick-survivor', ['main'], (release) => {
+  it('recommends what keeps a write that was acknowledged just before a power cut', async () => {
+    const root = await tempDir();
+    const plan = { kinds: 'rrr', release, flags: ['--backend-batch-interval=1h'] };
+    const cluster = await ClusterProcesses.start(root, plan);
+    onTestFinished(() => cluster.stop());
+    const survivors = cluster.members.slice(0, 2);
+    const directories = survivors.map(({ dataDir }) => dataDir);
+    expect((await pick(...directories)).exitCode).toBe(7);
+    await cluster.client().kv.put({ key: LAST.key, value: 'acknowledged' });
+    for (const member of survivors)
+      await member.until('has it', async () => (await member.client.kv.range(LAST)).count === 1);
+    await Promise.all(cluster.members.map((member) => member.end('SIGKILL')));
+
+    const { exitCode, command } = await pick(...directories);
+    expect([exitCode, command]).toEqual([0, expect.stringMatching(/^etcdkit salvage /)]);
+    const words = command.split(' ').slice(1);
+    expect((await runLine('etcdkit', words)).exitCode).toBe(0);
+    const best = survivors.find(({ dataDir }) => words.at(-1) === `${dataDir}.new`);
+    if (best === undefined) throw new Error(command);
+    renameSync(best.dataDir, join(root, 'old'));
+    renameSync(`${best.dataDir}.new`, best.dataDir);
+    best.start();
+    await best.untilServing();
+    expect((await best.client.kv.range(LAST)).count).toBe(1);
+  });
+
+  it('recommends --force-new-cluster if that drops nothing', async () => {
+    const cluster = await ClusterProcesses.start(await tempDir(), { kinds: 'ooo' });
+    onTestFinished(() => cluster.stop());
+    await cluster.client().kv.put({ key: LAST.key, value: 'acknowledged' });
+    await cluster.requireEqualHashes();
+    await Promise.all(cluster.members.map((member) => member.end('SIGTERM')));
+    const { exitCode, command } = await pick(...cluster.members.map(({ dataDir }) => dataDir));
+    expect([exitCode, command]).toEqual([0, expect.stringMatching(/--force-new-cluster$/)]);
+  });
+});
