@@ -106,6 +106,11 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
     const isOwn = this.invocation.program === 'etcdkit';
     if (isOwn && names.length > 1) return this.#compare(names, input);
     const typed = logChoice(names, input);
+    const unknown = entryTypes(flags['entry-type']).find((type) => !ENTRY_TYPES.includes(type));
+    if (isOwn && unknown !== undefined)
+      throw badArguments(
+        `unknown --entry-type ${unknown}; valid values: ${ENTRY_TYPES.join(', ')}`,
+      );
     const format = flags.raw
       ? this.requireFormat('simple', 'json')
       : this.requireFormat('simple', 'json', 'yaml', 'k8s');
@@ -129,7 +134,6 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
 
   async #summarize(choice: DumpChoice, input: Input): Promise<void> {
     const { dumpSummary } = await import('../cli/wal/view/dump-summary.js');
-    this.#warnOfUnknownTypes(choice);
     const options = await this.#summaryOptions(input);
     await options.display.during(choice.path, () => dumpSummary(choice, options));
   }
@@ -204,6 +208,7 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
     });
   }
 
+  /** As etcd-dump-logs does. Under its own name, the command refuses them. */
   #warnOfUnknownTypes({ types = [] }: DumpChoice): void {
     for (const type of types.filter((each) => !ENTRY_TYPES.includes(each)))
       this.terminal.error(logLine(this.invocation.program, unknownType(type)));

@@ -1,6 +1,7 @@
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { requireNoShortfall } from '../base/shortfall.js';
+import { badArguments } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
@@ -18,6 +19,7 @@ import {
   type SalvageOptions,
   type SalvageReport,
   salvageMember,
+  salvageShortfalls,
 } from '../tools/salvage/salvage-member.js';
 import { type SourceRequest, withSource } from '../tools/sources/open/open-source.js';
 
@@ -108,7 +110,7 @@ export default class Salvage extends OfflineCommand<typeof FLAGS> {
     };
     await this.write(output === 'json' ? salvageJson(report, run) : salvageText(report, run));
     terminal.error(alarmWarnings(report.alarms));
-    if (report.losses.length > 0) throw new CommandFailure(ExitCode.Incomplete);
+    requireNoShortfall(salvageShortfalls(report));
   }
 }
 

@@ -6,6 +6,7 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { printable } from '../../base/go-format.js';
 import { shellWord } from '../../base/shell-word.js';
+import type { Shortfall } from '../../base/shortfall.js';
 import { type Finding, noteOf } from '../../tools/replay/examination/finding.js';
 import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
 
@@ -27,11 +28,10 @@ export function noteLines(findings: readonly Finding[]): string[] {
 }
 
 /**
- * Returns warnings about the part of a member that a command was not asked to check. For example,
- * `db verify` on a data directory warns if the database is sound but the log is damaged.
+ * Returns the damage in the part of a member that a command was not asked to check. A script that
+ * has given `db verify` a data directory must not take the member for sound if its log is damaged.
  */
-export function otherPartWarnings(dataDirectory: string, problems: readonly Finding[]): string {
-  if (problems.length === 0) return '';
-  const lines = [...problems.map(({ text }) => `Warning: ${text}`), adviceHint({ dataDirectory })];
-  return lines.map((line) => `${printable(line)}\n`).join('');
+export function otherPartDamage(dataDirectory: string, problems: readonly Finding[]): Shortfall[] {
+  const hint = adviceHint({ dataDirectory });
+  return problems.map(({ text }) => ({ kind: 'damaged-file', text, hint }));
 }

@@ -1,15 +1,16 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { examineDatabaseAt } from '../../tools/replay/examination/parts.js';
 import { withSource } from '../../tools/sources/open/open-source.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { verdictJson, verdictText } from '../files/verdict-text.js';
 import { withProgress } from '../reading.js';
 import { namedSource, type SourceInput } from '../sources/named-source.js';
-import { otherPartWarnings } from './member-findings.js';
+import { otherPartDamage } from './member-findings.js';
 
 /**
  * Checks a database, a snapshot or a backup, for `db verify` and `verify`, and prints the verdict.
- * @throws CommandFailure if it is damaged
+ * @throws CommandFailure if it is damaged; ShortfallError if the rest of its member is
  */
 export async function verifyDatabase(name: string, input: SourceInput): Promise<void> {
   const { terminal, format } = input;
@@ -22,6 +23,6 @@ export async function verifyDatabase(name: string, input: SourceInput): Promise<
     }),
   );
   terminal.out(format === 'json' ? verdictJson(file, verdict) : verdictText(file, verdict));
-  terminal.error(otherPartWarnings(name, others));
+  requireNoShortfall(otherPartDamage(name, others), 'the member is damaged');
   if (!verdict.isSound) throw new CommandFailure(ExitCode.Error);
 }

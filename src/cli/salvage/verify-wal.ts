@@ -1,15 +1,16 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { examineLog } from '../../tools/replay/examination/parts.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
 import { withProgress } from '../reading.js';
 import { logVerdictJson, logVerdictText } from '../wal/log-verdict.js';
-import { otherPartWarnings } from './member-findings.js';
+import { otherPartDamage } from './member-findings.js';
 
 /**
  * Checks a WAL, for `wal verify` and `verify`, and prints the verdict.
- * @throws CommandFailure if it is damaged
+ * @throws CommandFailure if it is damaged; ShortfallError if the rest of its member is
  */
 export async function verifyWal(
   path: string,
@@ -20,6 +21,6 @@ export async function verifyWal(
     examineLog(nodeFs, path, onProgress),
   );
   terminal.out(format === 'json' ? `${logVerdictJson(verdict)}\n` : logVerdictText(verdict));
-  terminal.error(otherPartWarnings(path, others));
+  requireNoShortfall(otherPartDamage(path, others), 'the member is damaged');
   if (!verdict.isSound) throw new CommandFailure(ExitCode.Error);
 }

@@ -1,11 +1,12 @@
 import type { FlagValues } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import type { LogOutcomes } from '../../member/replay/outcomes/log-outcomes.js';
 import type { LogReaderOptions } from '../../storage/offline/log-reader.js';
 import { MemberLog } from '../../tools/replay/outcomes/member-log.js';
-import type { LogLimits } from '../../tools/wal/log-limits.js';
-import { badArguments, incompleteLog } from '../exit.js';
+import { type LogLimits, logShortfalls } from '../../tools/wal/log-limits.js';
+import { badArguments } from '../exit.js';
 import { ProgressLine } from '../frame/terminal/progress-line.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { logFailure } from './log-failure.js';
@@ -127,11 +128,11 @@ export class LogDisplay {
 
   /**
    * Tells the user what the log lacks.
-   * @throws CommandFailure if damage has made the result incomplete
+   * @throws ShortfallError if damage has made the result incomplete
    */
   requireComplete(limits: LogLimits): void {
-    this.tellLimits(limits);
-    if (limits.faults.length > 0) throw incompleteLog();
+    for (const line of limits.notes) this.tell(`${line}\n`);
+    requireNoShortfall(logShortfalls(limits));
   }
 
   /** Erases the progress bar. It appears again at the next report of progress. */

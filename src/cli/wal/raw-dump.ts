@@ -2,11 +2,12 @@ import { join } from 'node:path';
 import { isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { fileAt, isLogFile, type LogFile } from '../../storage/offline/find-log.js';
 import { walDirectoryOf } from '../../storage/offline/log-directory.js';
 import { type LogDamage, RECORD_KINDS, scanRecords } from '../../storage/offline/scan-records.js';
-import { damageText } from '../../tools/wal/log-limits.js';
-import { CommandFailure, ExitCode, incompleteLog } from '../exit.js';
+import { damageText, skippedDamage } from '../../tools/wal/log-limits.js';
+import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { LineBatch } from './line-batch.js';
 import { rawJson, rawLine } from './raw-rows.js';
@@ -26,13 +27,13 @@ export interface RawDumpOptions {
  * Prints the records of a log as they are stored, like `etcd-dump-logs -raw`. Unlike that tool, it
  * continues after damage.
  * @param path a data directory, a WAL directory or a file of a log
- * @throws CommandFailure
+ * @throws CommandFailure, ShortfallError
  */
 export async function dumpRaw(fs: Fs, path: string, options: RawDumpOptions): Promise<void> {
   const { terminal, log, write, asJson, startIndex, onProgress } = options;
   const files = await filesAt(fs, path, log);
   const lines = new LineBatch(write);
-  let isDamaged = false;
+  let damaged = 0;
   const { torn } = await scanRecords(fs, files, {
     record: (record) => {
       if (!RECORD_KINDS.has(record.type)) log(`Unexpected WAL log type: ${record.type}`);
@@ -40,7 +41,7 @@ export async function dumpRaw(fs: Fs, path: string, options: RawDumpOptions): Pr
       return line === undefined ? undefined : lines.add(line);
     },
     damage: (damage) => {
-      isDamaged = true;
+      damaged += 1;
       log(`Error: ${rawDamageText(damage)}`);
     },
     onProgress,
@@ -50,7 +51,7 @@ export async function dumpRaw(fs: Fs, path: string, options: RawDumpOptions): Pr
     if (asJson) terminal.error(text);
     else await write(text);
   } else if (!asJson) await write('EOF: All entries were processed.\n');
-  if (isDamaged) throw incompleteLog();
+  requireNoShortfall(skippedDamage(damaged));
 }
 
 function rawDamageText(damage: LogDamage): string {

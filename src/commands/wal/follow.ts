@@ -1,7 +1,8 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import { badArguments, incompleteLog } from '../../cli/exit.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
+import { badArguments } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { keysAfterSource } from '../../cli/frame/args/grammar.js';
@@ -18,7 +19,7 @@ import { EVENTS_FLAG, showsSummary, VIEW_FLAGS } from '../../cli/wal/view-flags.
 import { findLog } from '../../storage/offline/find-log.js';
 import { decodeEntryContent } from '../../tools/wal/decode-entry.js';
 import { type EntrySearch, searchFilter } from '../../tools/wal/entry-search.js';
-import { damageText } from '../../tools/wal/log-limits.js';
+import { damageText, skippedDamage } from '../../tools/wal/log-limits.js';
 import { tailLog } from '../../tools/wal/tail-log.js';
 
 const FLAGS = {
@@ -61,7 +62,7 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
      * this becomes true only once the end of the log has been reached.
      */
     let isNew = index === undefined;
-    let isDamaged = false;
+    let damaged = 0;
     const lines = new LineBatch((content) => this.write(content));
     const isMatch = searchFilter(search);
     const printJson = (entry: ShownEntry, millis?: number): Promise<void> | undefined => {
@@ -81,7 +82,7 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
         signal,
         take: (entry) => print(entry, isNew ? nodeClock.wallMillis() : undefined),
         onDamage: (damage) => {
-          isDamaged = true;
+          damaged += 1;
           this.terminal.error(`${damageText(damage)}\n`);
         },
         onPause: async (isAtEnd) => {
@@ -94,7 +95,7 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
     } finally {
       await lines.flush();
     }
-    if (isDamaged) throw incompleteLog();
+    requireNoShortfall(skippedDamage(damaged));
   }
 
   /** Returns undefined if the entries are printed as JSON. */

@@ -2,7 +2,7 @@ import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { shownText } from '../../base/shown-key.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../../cli/decoding/decode-flags.js';
-import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../cli/exit.js';
+import { badArguments, CommandFailure } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { type ChosenKeys, keysAfterSource } from '../../cli/frame/args/grammar.js';
 import {
@@ -16,6 +16,7 @@ import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { type NamedSelection, withNamedObject } from '../../cli/kubernetes/named-object.js';
 import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
+import { diffTrouble } from '../../cli/read/diff-exit.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 import { documentText, rowWithObjects } from '../../cli/wal/entry-documents.js';
 import { EntryDump } from '../../cli/wal/entry-dump.js';
@@ -58,10 +59,7 @@ const FLAGS = {
 
 /** Exit code if nothing was found, as for grep. */
 const EXIT_NOTHING = 1;
-/** Exit code after an error, as for grep. */
-const EXIT_TROUBLE = 2;
 
-const LEASE_NOTE = "--kind lease selects etcd's leases; --kind leases selects those of Kubernetes";
 const USER_NOTE = 'a WAL has no reads, and names users only while authentication is enabled';
 
 /** `wal grep`, which only etcdkit has: finds entries of a write-ahead log. */
@@ -93,8 +91,11 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     const keys = keysAfterSource({ ...input, positionals }, flags.from);
     const format = this.requireFormat();
     const request = requestOf(input, keys, selection);
-    if (selection !== undefined && flags.kind.includes('lease'))
-      terminal.error(`Note: ${LEASE_NOTE}\n`);
+    if (selection !== undefined && flags.kind.includes('lease')) {
+      throw badArguments("--kind lease could be etcd's leases or those of Kubernetes", {
+        hint: `for Kubernetes:  --kind leases\nfor etcd:        --kind ${entryKindsOf('lease').join()}`,
+      });
+    }
     const write = (content: string | Uint8Array) => this.write(content);
     try {
       const paths = logPaths(await this.openMembers(keys.rest), 'wal grep');
@@ -132,7 +133,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
 
 /**
  * `--kind` takes kinds of entries, such as `put`, and kinds of Kubernetes objects, such as `pod`. A
- * word that can be both, such as `lease`, means entries.
+ * word that can be both, such as `lease`, means entries, unless objects are selected too.
  */
 function isOfEntries(word: string): boolean {
   return entryKindsOf(word).length > 0;
@@ -175,17 +176,10 @@ function requestOf(
 
 class NothingFound extends CommandFailure {}
 
-/**
- * Gives an error its exit code. As with grep, 1 means that nothing was found, so ordinary failures
- * exit with 2. Wrong arguments and an incomplete result keep their own codes.
- */
+/** As with grep, the exit code 1 means that nothing was found, so no error may have it. */
 function grepFailure(error: unknown): unknown {
   if (error instanceof SeveralRegistriesError) return badArguments(error.message);
-  const failure = toolFailure(error);
-  if (!(failure instanceof CommandFailure) || failure instanceof NothingFound) return failure;
-  const { message, hint, exitCode } = failure;
-  if (exitCode === ExitCode.BadArguments || exitCode === ExitCode.Incomplete) return failure;
-  return new CommandFailure(EXIT_TROUBLE, message, { cause: error, ...(hint && { hint }) });
+  return error instanceof NothingFound ? error : diffTrouble(error);
 }
 
 /** @throws CommandFailure */

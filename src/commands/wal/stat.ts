@@ -75,8 +75,8 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
       display.end();
       await this.#print(statistics, by, Number(flags.limit), format);
       if (statistics.isRateOfFiles && format !== 'json') this.terminal.error(FILE_RATE_NOTE);
-      display.tellLimits({ faults: [], notes: statistics.notes });
-      display.requireComplete(log.limits());
+      const { faults, notes } = log.limits();
+      display.requireComplete({ faults, notes: [...statistics.notes, ...notes] });
     });
   }
 

@@ -1,9 +1,9 @@
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { ToolError } from '../../base/tool-error.js';
-import { isComplete } from '../../storage/offline/log-outline.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { LogReader } from '../../storage/offline/log-reader.js';
 import { decodeEntryContent } from '../wal/decode-entry.js';
+import { limitsOf, limitsOfHistory, logShortfalls } from '../wal/log-limits.js';
 import { writtenKeys } from '../wal/written-keys.js';
 import { exportedError } from './access.js';
 
@@ -42,7 +42,8 @@ interface LoggedWrite {
 /**
  * Passes the entries of a write-ahead log to `onEntry`, in order, and waits for its promise.
  * @param location a data directory, a WAL directory, or a file of a log
- * @throws ToolError, after the last readable entry if the log is damaged; errors from `onEntry`
+ * @throws ShortfallError after the last readable entry, if some of the wanted ones are damaged or
+ *   missing; ToolError; errors from `onEntry`
  */
 export async function readLog(
   location: string,
@@ -84,12 +85,8 @@ export async function readLog(
     } finally {
       await log.close();
     }
-    if (isComplete(log.outline)) return;
-    const [damage] = log.outline.damage;
-    const reason = damage
-      ? `${damage.file}, offset ${damage.offset}: ${damage.reason}`
-      : 'entries are missing';
-    throw new ToolError('failed', `the WAL in ${location} is damaged: ${reason}`);
+    const limits = limitsOfHistory(limitsOf(log, { from, to }), log.outline, { from, to });
+    requireNoShortfall(logShortfalls(limits));
   }).catch((error: unknown) => {
     throw isInCallback ? error : exportedError(error, signal);
   });

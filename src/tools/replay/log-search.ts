@@ -7,7 +7,7 @@ import type { LogEntry } from '../../storage/offline/log-reader.js';
 import type { OutcomeKind } from '../../storage/offline/outcome-kinds.js';
 import { decodeEntryContent, type EntryContent, type EntryFilter } from '../wal/decode-entry.js';
 import { type EntrySearch, entryKindOf, searchFilter, writeFilter } from '../wal/entry-search.js';
-import type { LogLimits } from '../wal/log-limits.js';
+import { type LogLimits, limitsOfHistory } from '../wal/log-limits.js';
 import { deletedKey, type WrittenKeys } from '../wal/written-keys.js';
 import type { LeaseEnds } from './outcomes/lease-ends.js';
 import { type MatchSpan, mayMatch } from './outcomes/may-match.js';
@@ -83,6 +83,8 @@ class LogSearch {
   #count = 0;
   /** The number of matching entries that may or may not have made one of the wanted revisions. */
   #undecided = 0;
+  /** The number of matching entries that may or may not have had one of the wanted outcomes. */
+  #ofUnknownOutcome = 0;
 
   constructor(log: MemberLog, query: LogQuery, options: LogSearchOptions) {
     const { search } = query;
@@ -151,12 +153,20 @@ class LogSearch {
     const { range, revisions, outcomeKinds } = this.#query;
     const outcome = outcomes.of(entry);
     if (entry.index < range.from) return undefined;
-    if (outcomeKinds.length > 0 && !outcomeKinds.includes(outcome.kind)) return undefined;
+    const hasOtherOutcome = outcomeKinds.length > 0 && !outcomeKinds.includes(outcome.kind);
+    // The log itself shows which entries were not committed.
+    const mayHaveOutcome =
+      outcome.kind === 'unknown' && outcomeKinds.some((kind) => kind !== 'not-committed');
+    if (hasOtherOutcome && !mayHaveOutcome) return undefined;
     const madeWanted = revisions === undefined ? 'yes' : madeRevision(entry, revisions, outcomes);
     if (madeWanted === 'no') return undefined;
     const content = decodeEntryContent(entry);
     const isWanted = endsLease ? this.#isWantedLeaseEnd(content) : this.#isMatch(content);
     if (!isWanted) return undefined;
+    if (hasOtherOutcome) {
+      this.#ofUnknownOutcome += 1;
+      return undefined;
+    }
     if (madeWanted === 'maybe') {
       this.#undecided += 1;
       return undefined;
@@ -166,16 +176,27 @@ class LogSearch {
   }
 
   #limits(): LogLimits {
-    const { range } = this.#query;
-    const { faults, notes: ofLog } = this.#log.limits(range);
-    const notes = [...ofLog, ...(this.#leases?.notes ?? [])];
-    const undecided = `${counted(this.#undecided, 'more entry', 'more entries')} may have made these revisions; leave out --rev to see them`;
+    const { range, revisions } = this.#query;
+    const { outline } = this.#log.reader;
+    const { faults: ofLog, notes } = limitsOfHistory(this.#log.limits(range), outline, range);
+    const faults = [...ofLog, ...(this.#leases?.notes ?? [])];
+    const more = (count: number) => counted(count, 'more entry', 'more entries');
+    if (this.#undecided > 0)
+      faults.push(
+        `${more(this.#undecided)} may have made these revisions; leave out --rev to see them`,
+      );
+    if (this.#ofUnknownOutcome > 0)
+      faults.push(
+        `${more(this.#ofUnknownOutcome)} may have had this outcome; add --outcome unknown to see them`,
+      );
+    // Revision 1 has no entry, so a start there is how users ask for all that is left.
+    const [from, before] = [revisions?.from ?? 0, this.#outcomes?.revisions.first.low ?? 0];
+    if (from > 1 && from <= before) faults.push(`the log begins after revision ${before}`);
     // If nothing was found, the reason may be that the member has purged the older files.
-    const { firstIndex } = this.#log.reader.outline;
-    const mayBePurged = this.#count === 0 && firstIndex > Math.max(1, range.from);
+    const mayBePurged = this.#count === 0 && outline.firstIndex > 1 && range.from <= 1;
     return {
-      faults: this.#undecided > 0 ? [...faults, undecided] : faults,
-      notes: mayBePurged ? [`the log begins with entry ${firstIndex}`, ...notes] : notes,
+      faults,
+      notes: mayBePurged ? [`the log begins with entry ${outline.firstIndex}`, ...notes] : notes,
     };
   }
 }

@@ -10,6 +10,7 @@ import { guardDirectory } from '../../base/platform/files/room.js';
 import { publishFile } from '../../base/platform/files/whole-file.js';
 import { acquireDirectoryLock } from '../../base/platform/locks/directory-lock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { Shortfall } from '../../base/shortfall.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { makeDurableDirectory } from '../../member/bootstrap/directories.js';
@@ -342,4 +343,12 @@ async function writeResult(
   const database = join(dataDirectory, 'member', 'snap', 'db');
   await appendHash(fs, database);
   await publishFile(fs, database, to, { isNew: true });
+}
+
+/** The report names each loss, and there may be thousands, so one shortfall stands for all. */
+export function salvageShortfalls({ losses }: Pick<SalvageReport, 'losses'>): Shortfall[] {
+  const [first] = losses;
+  if (first === undefined) return [];
+  const more = losses.length === 1 ? '' : `; the report has ${losses.length - 1} more`;
+  return [{ kind: 'lost-data', text: `${first.text}${more}` }];
 }

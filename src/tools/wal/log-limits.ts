@@ -1,3 +1,5 @@
+import { counted } from '../../base/counted.js';
+import type { Shortfall } from '../../base/shortfall.js';
 import type { EntryRun, LogGap } from '../../storage/offline/log-outline.js';
 import type { EntryRange, LogReader } from '../../storage/offline/log-reader.js';
 import type { LogDamage } from '../../storage/offline/scan-records.js';
@@ -17,6 +19,16 @@ export interface LogLimits {
   readonly faults: readonly string[];
   /** Things that are normal for a log, but may explain why an entry is not there. */
   readonly notes: readonly string[];
+}
+
+export function logShortfalls({ faults }: Pick<LogLimits, 'faults'>): Shortfall[] {
+  return faults.map((text) => ({ kind: 'missing-in-log', text }));
+}
+
+/** For a command that has shown each damaged place among the entries, as it went past it. */
+export function skippedDamage(places: number): Shortfall[] {
+  const text = `the WAL is damaged in ${counted(places, 'place')}, so entries may be missing`;
+  return logShortfalls({ faults: places === 0 ? [] : [text] });
 }
 
 /**
@@ -43,10 +55,7 @@ export function limitsOf(
       ...firstLines(unverified, ({ firstIndex }) => `entry ${firstIndex} is not verified`),
     ],
     notes: [
-      ...firstLines(
-        received,
-        (gap) => `${entriesText(gap)} not in the log: the leader sent a snapshot`,
-      ),
+      ...firstLines(received, receivedText),
       ...(torn === undefined || to <= lastIndex
         ? []
         : [`${torn.file} ends within a record at offset ${torn.offset}, as after a crash`]),
@@ -70,6 +79,30 @@ export function limitsOfDump(
   // A start at index 0 or 1 is how users ask for all that is left, so nothing is missing then.
   if (range.from <= 1) return { faults, notes: [purged, ...notes] };
   return { faults: [purged, ...faults], notes };
+}
+
+/**
+ * For a reader that wants all that happened within a range, and not only what the files have. It
+ * also misses the entries that were purged, or that the member got as a snapshot.
+ */
+export function limitsOfHistory(
+  { faults, notes }: LogLimits,
+  { firstIndex, gaps }: LogReader['outline'],
+  { from = 0, to = Number.POSITIVE_INFINITY }: EntryRange,
+): LogLimits {
+  const received = gaps.filter(
+    (gap) => gap.cause === 'snapshot' && gap.from > firstIndex && gap.to >= from && gap.from <= to,
+  );
+  const missed = [
+    // A start at index 0 or 1 is how users ask for all that is left.
+    ...(from > 1 && from < firstIndex ? [`the log begins with entry ${firstIndex}`] : []),
+    ...firstLines(received, receivedText),
+  ];
+  return { faults: [...missed, ...faults], notes: notes.filter((note) => !missed.includes(note)) };
+}
+
+function receivedText(gap: LogGap): string {
+  return `${entriesText(gap)} not in the log: the leader sent a snapshot`;
 }
 
 /**
