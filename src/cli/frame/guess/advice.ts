@@ -5,10 +5,8 @@
  */
 
 import { existsSync } from 'node:fs';
-import { AmbiguousValueError } from '../../../base/duration.js';
-import { errorMessage, isError } from '../../../base/errors.js';
+import { errorMessage } from '../../../base/errors.js';
 import { shellWord } from '../../../base/shell-word.js';
-import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { type FoundCommand, UnknownCommandError } from '../args/command-tree.js';
 import { ParseError } from '../args/flag-set.js';
@@ -16,7 +14,7 @@ import { declaredFlags, type ManifestCommands } from '../catalog/manifest.js';
 import { GROUPS, PROGRAMS } from '../catalog/programs.js';
 import { wrap } from '../catalog/wrap.js';
 import { type Correction, correctionsOf } from './corrections.js';
-import { flagText } from './meant-line.js';
+import { linesOfReadings } from './readings.js';
 import { readTypedLine } from './typed-line.js';
 
 /** A command line of `etcdkit` that has failed. */
@@ -59,8 +57,9 @@ export async function wrongLineReport(
  * meant something else. The text is empty otherwise.
  */
 export async function adviceAfterFailure(error: unknown, failed: FailedLine): Promise<string> {
-  if (isError(error) && error.cause instanceof AmbiguousValueError)
-    return linesOfReadings(error.cause, failed);
+  const command = failed.commands[failed.found?.node.id ?? ''];
+  const readings = command && linesOfReadings(error, command, failed.found?.argv ?? []);
+  if (readings) return readings;
   const asKey = await keyTakenAsFile(error, failed);
   if (asKey !== '') return asKey;
   const code = error instanceof CommandFailure ? error.exitCode : undefined;
@@ -78,23 +77,6 @@ export async function adviceAfterFailure(error: unknown, failed: FailedLine): Pr
     ? `The command was taken as short for "${words.join(' ')}".\n`
     : '';
   return abbreviation + correctionsText(corrections, failed);
-}
-
-/** Returns the typed line once for each meaning of an ambiguous value. */
-function linesOfReadings(error: AmbiguousValueError, { found, commands }: FailedLine): string {
-  const command = commands[found?.node.id ?? ''];
-  if (found === undefined || command === undefined) return '';
-  const declared = { ...PROGRAMS.etcdkit.globalFlags, ...declaredFlags(command.flags) };
-  const { words, flags, tail } = readTypedLine(found.argv, declared, []);
-  const shown = (word: string): string => shellWord(withoutUrlSecrets(word));
-  const lines = error.readings.map((rewrite) => {
-    const meant = flags.map((flag) =>
-      flag.value && error.flags.test(flag.name) ? { ...flag, value: rewrite(flag.value) } : flag,
-    );
-    const rest = [...words.map(shown), ...meant.map(flagText), ...tail.map(shown)];
-    return `  etcdkit ${command.id.replaceAll(':', ' ')} ${rest.join(' ')}\n`;
-  });
-  return lines.join('');
 }
 
 function correctionsFor({ argv, found, commands }: FailedLine): Promise<Correction[]> {

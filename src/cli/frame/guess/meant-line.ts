@@ -126,6 +126,6 @@ export function flagText({ name, spelling, value }: MeantFlag): string {
  * Cuts `NAME:PASSWORD` down to the name, and keeps a closing shell quote. The suggested command
  * will ask for the password.
  */
-function withoutPassword(login: string): string {
+export function withoutPassword(login: string): string {
   return login.replace(/:.*?('?)$/s, '$1');
 }

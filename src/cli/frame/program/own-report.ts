@@ -43,9 +43,6 @@ export async function reportOwn(
   // A failure without a message needs no advice. Its exit code is the answer, as when `grep` finds
   // nothing, or the command has already explained it.
   if (error instanceof CommandFailure && error.message === '') return exitCode;
-  const { clusterReadings } = await import('../guess/cluster-readings.js');
-  // At the prompt of `batch`, no line can unset a variable.
-  if (terminal.keyboard === undefined) terminal.error(clusterReadings(error, argv));
   const { adviceAfterFailure } = await import('../guess/advice.js');
   const advice = await adviceAfterFailure(error, failedLine());
   if (advice !== '') terminal.error(asTypedAt(terminal, advice));
