@@ -30,7 +30,7 @@ const CLUSTER_FLAGS = {
   for: valueFlag(
     'string',
     '',
-    'kubernetes: raise the revisions above those that clients have seen, mark the old ones as compacted, and print what to restart',
+    'kubernetes: raise the revisions above those that clients have seen, mark the old ones as compacted, and print what to restart (default for data that an API server has written)',
     { values: ['kubernetes'] },
   ),
   'with-files': boolFlag(

@@ -102,8 +102,8 @@ function nodeJson({ files, atRest, readiness }: RestoredNode): object {
  * afterwards.
  */
 function kubernetesSteps(report: RestoreReport): string[] {
-  const { isWholeCluster, bumpRevision } = report;
-  const others = `Restore the other members from the same backup, with --bump-revision=${bumpRevision} --mark-compacted.`;
+  const { isWholeCluster, bumpRevision, stateFlags } = report;
+  const others = `Restore the other members from the same backup, with ${stateFlags ? `${stateFlags} ` : ''}--bump-revision=${bumpRevision} --mark-compacted.`;
   return [
     'Stop kube-apiserver on all control plane nodes.',
     'Stop all members of etcd.',
@@ -116,7 +116,12 @@ function kubernetesSteps(report: RestoreReport): string[] {
   ];
 }
 
-function bumpText({ bumpRevision }: RestoreReport): string {
+/** Tells the user of `snapshot restore` of a bump that no flag has asked for. */
+export function ownBumpText(bumpRevision: bigint): string {
+  return `This is Kubernetes data. ${bumpText({ bumpRevision })} For a member that etcdutl restores, add --bump-revision=${bumpRevision} --mark-compacted.`;
+}
+
+function bumpText({ bumpRevision }: Pick<RestoreReport, 'bumpRevision'>): string {
   return `Revisions continue ${bumpRevision} higher, and the old ones are marked as compacted, so that all watches start again.`;
 }
 

@@ -61,7 +61,6 @@ export function storeArguments(
 export async function chosenLocation(
   { location, names }: StoreArguments,
   tag: string,
-  terminal: Terminal,
 ): Promise<string> {
   const [name] = names;
   if (names.length > (tag === '' ? 1 : 0))
@@ -69,7 +68,7 @@ export async function chosenLocation(
   if (name !== undefined) return locationIn(location, name);
   if (tag === '') return location;
   const { taggedLocation } = await import('../../tools/backup/restore/recovered-snapshot.js');
-  return taggedLocation(location, tag, warningsTo(terminal)).catch((error: unknown) => {
+  return taggedLocation(location, tag).catch((error: unknown) => {
     throw backupError(error);
   });
 }

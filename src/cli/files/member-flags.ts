@@ -34,7 +34,7 @@ export const RESTORE_FLAGS = {
   'bump-revision': valueFlag(
     'uint',
     '0',
-    'add this number to the revision, so that clients never see it go back',
+    'add this number to the revision, so that clients never see it go back. Under the name etcdkit, the data of Kubernetes gets a bump unless this is given; 0 keeps its revisions',
   ),
   'mark-compacted': boolFlag(
     'mark all revisions before the bumped one as compacted, so that watchers start afresh; only with --bump-revision, which needs it',

@@ -18,7 +18,7 @@ const FLAGS = {
   'max-age': valueFlag(
     'string',
     '',
-    'exit with 1 if the newest state is older than this, such as 2h; needs no key',
+    'exit with 1 if the newest state is older than this, such as 2h, or is lost or empty; needs no key',
   ),
   ...STORE_FLAG,
 };
@@ -27,7 +27,7 @@ const FLAGS = {
 export default class BackupList extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Lists backups with their age, size and last verification';
   static override description =
-    'Lists the backups in a directory or bucket, oldest first: their age, size and contents, and when they last passed verification (backup verify) or a test restore (backup verify --drill). For a continuous backup, also shows the ranges of revisions and times available for point-in-time recovery, the gaps between them, and the decryption key that each needs. Warns where the cluster has lost its data, was restored or was emptied, and names the last backup before that. Reads only the manifests.';
+    'Lists the backups in a directory or bucket, oldest first: their age, size and contents, and when they last passed verification (backup verify) or a test restore (backup verify --drill). For a continuous backup, also shows the ranges of revisions and times available for point-in-time recovery, the gaps between them, and the decryption key that each needs. Warns where the cluster has lost its data, was restored or was emptied, and names the last backup before that. Needs no key.';
   static override knownAs = [
     'backups|snapshots',
     'snapshots|backups [-r|--repo=DIR] => DIR',
@@ -55,7 +55,10 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
       flags['max-age'] === '' ? undefined : parseAge(flags['max-age'], '--max-age');
     const listing = await listBackups(location, warningsTo(this.terminal)).catch(failBackup);
     await this.#print(listing, flags.spans);
-    const problem = maxAgeMillis === undefined ? undefined : listing.ageProblem(maxAgeMillis);
+    const problem =
+      maxAgeMillis === undefined
+        ? undefined
+        : await listing.ageProblem(maxAgeMillis).catch(failBackup);
     if (problem !== undefined) throw new CommandFailure(ExitCode.Error, problem);
   }
 

@@ -1,5 +1,6 @@
 import type { LogLevel } from '../../base/logger.js';
 import { shellWord } from '../../base/shell-word.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { backupFailure } from '../../cli/backup/backup-failure.js';
 import { putBackKeys } from '../../cli/backup/partial-restore.js';
@@ -13,11 +14,11 @@ import {
 } from '../../cli/backup/restore-flags.js';
 import { reportJson, reportText } from '../../cli/backup/restore-report.js';
 import { restoreRequest } from '../../cli/backup/restore-request.js';
+import { requireDirectoryName } from '../../cli/backup/restore-target-name.js';
 import { restoreWords } from '../../cli/backup/restore-words.js';
 import { snapshotOutput } from '../../cli/backup/snapshot-output.js';
 import { chosenLocation, storeArguments } from '../../cli/backup/store-arguments.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { RestoreCommand } from '../../cli/frame/bases/restore-command.js';
 import { PROGRAMS, type ProgramName, type Section } from '../../cli/frame/catalog/programs.js';
 import type { Context } from '../../cli/frame/connection/contexts-file.js';
@@ -43,7 +44,7 @@ import {
 export default class BackupRestore extends RestoreCommand {
   static override summary = 'Restores a backup to data directories or a running cluster';
   static override description =
-    'Restores the latest state in a directory or bucket to a new data directory: the last full backup plus the incremental backups after it. For point-in-time recovery, use --time, --rev and --timeline. To restore one specific backup, give --tag, a name from "backup list" or a file. If --name is a member in the backup, its peer URLs are kept. The data is verified against the manifests first, and each directory is created atomically.\n\nWith --kubeadm or --static-pod, takes the name, URLs and directory from the manifest or the systemd unit of etcd, on this node or else in the backup, and implies --for kubernetes. It refuses if the other members still have a quorum. --with-files also puts the included files back. Exits with 7 if an essential program lacks a file, or the node lacks an at-rest key.\n\nIf --to is a running cluster, restores the keys with a prefix into it instead, or the Kubernetes objects selected by --namespace, --kind and --name.';
+    'Restores the latest state in a directory or bucket to a new data directory: the last full backup plus the incremental backups after it. For point-in-time recovery, use --time, --rev and --timeline. To restore one specific backup, give --tag, a name from "backup list" or a file. If --name is a member in the backup, its peer URLs are kept. The data is verified against the manifests first, and each directory is created atomically. The revision of Kubernetes data is raised above all that the store knows.\n\nWith --kubeadm or --static-pod, takes the name, URLs and directory from the manifest or the systemd unit of etcd, on this node or else in the backup, and implies --for kubernetes. It refuses if the other members still have a quorum. --with-files also puts the included files back. Exits with 7 if an essential program lacks a file, or the node lacks an at-rest key.\n\nIf --to is a running cluster, restores the keys with a prefix into it instead, or the Kubernetes objects selected by --namespace, --kind and --name.';
   static override knownAs = [
     'restore [latest] [-r|--repo=DIR] [-t|--target|--to=NEW_DIR=restored.etcd] => --from DIR --to NEW_DIR',
     'restore BACKUPS [-t|--target|--to=NEW_DIR=restored.etcd] => --from BACKUPS --to NEW_DIR',
@@ -54,9 +55,9 @@ export default class BackupRestore extends RestoreCommand {
     'backup restore [options] [key --prefix] --from <backups> --to <data dir or cluster>';
   static override examples = [
     '<%= config.bin %> backup restore --from backups --to restored.etcd',
-    '# Point-in-time recovery of all members of a Kubernetes cluster\n<%= config.bin %> backup restore --from backups --time 2026-01-31T12:00:00Z --all-members --for kubernetes --to restored',
+    '# Point-in-time recovery of all members of a Kubernetes cluster\n<%= config.bin %> backup restore --from backups --time 2026-01-31T12:00:00Z --all-members --to restored',
     '# A lost control-plane node\n<%= config.bin %> backup restore --from backups --identity key.txt --kubeadm --with-files',
-    '# For k3s, RKE2 or Talos\n<%= config.bin %> backup restore --from backups --for kubernetes --to-snapshot restored.db',
+    '# For k3s, RKE2 or Talos\n<%= config.bin %> backup restore --from backups --to-snapshot restored.db',
     '# Only some keys\n<%= config.bin %> backup restore /app/ --prefix --from backups --to 127.0.0.1:2379 --dry-run',
     '# A Kubernetes namespace\n<%= config.bin %> backup restore --from backups --to 127.0.0.1:2379 --namespace shop',
   ];
@@ -73,13 +74,14 @@ export default class BackupRestore extends RestoreCommand {
     const named = storeArguments('backup restore', '', input.positionals);
     this.checkFlags(flags);
     checkRestoreFlags(input);
+    await requireDirectoryName(this.parsedArguments, terminal);
     const state = chosenState(flags);
     const isIntoCluster = dataTargetOf(input) === 'cluster';
     // A restore into files accepts any format of `-w`, and prints plain text for all but JSON.
     const format = isIntoCluster ? this.requireFormat() : this.format;
     const options = sourceOptions({ terminal, flags, format, state });
     const withBackup: WithBackup<Source> = async (keptPrefix, work) => {
-      const location = await chosenLocation(named, flags.tag, terminal);
+      const location = await chosenLocation(named, flags.tag);
       const words = restoreWords('etcdkit backup restore', this.argv, flags);
       const request = { ...options, location, isBackup: true, keptPrefix, restoreWords: words };
       return withSource(request, async (source) => {
@@ -110,21 +112,19 @@ export default class BackupRestore extends RestoreCommand {
     const snapshot = flags['to-snapshot'] || undefined;
     const output = snapshot ? await snapshotOutput(snapshot, terminal) : undefined;
     const request = { ...restoreRequest(input, context, output, terminal), decryptionKeys };
-    const options = this.restoreOptions(flags, '--for kubernetes');
+    const options = this.restoreOptions(flags);
     const result = await restoreBackup(withBackup, request, options);
 
     if (result.kind === 'kept') {
       const text = `${shellWord(result.directory)} already has a member, so nothing was restored.`;
       return this.write(`${isJson(this.format) ? JSON.stringify({ members: [] }) : text}\n`);
     }
-    const { isForKubernetes } = request;
+    const isForKubernetes = request.isForKubernetes || result.bumpRevision !== options.bumpRevision;
     const report = { ...result, snapshot, isForKubernetes, isWholeCluster: flags['all-members'] };
     const text = isJson(this.format) ? reportJson(report) : reportText(report);
     if (output?.isStdout) terminal.error(text);
     else await this.write(text);
-    const shortfall = result.node?.shortfall;
-    if (shortfall !== undefined)
-      throw new CommandFailure(ExitCode.Incomplete, shortfall.message, { hint: shortfall.hint });
+    requireNoShortfall(result.shortfalls);
   }
 
   /** The summary says what was restored, so the single steps are logged only with `--debug`. */

@@ -67,7 +67,7 @@ const startInProcess: CheckOptions['startMember'] = async (directory, flags) => 
 export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Verifies the integrity of backups, and tests restores';
   static override description =
-    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also runs a test restore: restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. For Kubernetes it decrypts values with each at-rest key, from the included EncryptionConfiguration or --encryption-provider-config, and fails if a node would not start from its included files, because one is missing or a certificate has expired. The result is recorded in the manifest.\n\nVerifies the latest backup of a directory or bucket, the one that has the state of --rev or --time, the one with --tag or with a name from backup list, or a file: that of a backup, or any snapshot of etcd, which may be compressed with gzip, zip or zstd and encrypted with age. Included files are verified too. Incremental backups are verified and test-restored with their full backup. A test restore also fails if the newest changes are missing, or the cluster has come back empty.\n\nExits with 1 if something is damaged or --window or --max-age is not met, with 3 if a backup is encrypted and the key is missing or wrong, and with 6 if the backup storage refuses a file.';
+    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also runs a test restore: restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. For Kubernetes it decrypts values with each at-rest key, from the included EncryptionConfiguration or --encryption-provider-config, and fails if a node would not start from its included files, because one is missing or a certificate has expired. The result is recorded in the manifest.\n\nVerifies the latest backup of a directory or bucket, the one that has the state of --rev or --time, the one with --tag or with a name from backup list, or a file: that of a backup, or any snapshot of etcd, which may be compressed with gzip, zip or zstd and encrypted with age. Included files are verified too. Incremental backups are verified and test-restored with their full backup. It also fails if the newest changes are missing, the cluster has come back empty, or all its keys were deleted.\n\nExits with 1 if something is damaged or --window or --max-age is not met, with 3 if a backup is encrypted and the key is missing or wrong, and with 6 if the backup storage refuses a file.';
   static override knownAs = [
     'check -r|--repo=DIR => DIR',
     'backup test|drill [DIR] => DIR --drill',
@@ -90,7 +90,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     const named = storeArguments('backup verify', flags.from, positionals);
     const format = this.requireFormat();
     const { state, demand } = whatToCheck(flags);
-    const path = await chosenLocation(named, flags.tag, this.terminal);
+    const path = await chosenLocation(named, flags.tag);
     const options = sourceOptions({ terminal: this.terminal, flags, format, state });
     const configs = await atRestConfigs(flags['encryption-provider-config'], context);
     const limitations = new Set<string>();
@@ -113,25 +113,28 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     const states = new Set<BackupCheck['state']>();
     let refusal: string | undefined;
     let alarm: CommandFailure | undefined;
-    for await (const check of checks) {
-      if (check.part === 'reset') {
-        await this.write(report.flush());
-        const { message, hint, json } = resetReport(check, path, flags);
-        const fails = flags.drill && !states.has('unreadable');
-        if (fails) alarm = new CommandFailure(ExitCode.Error, message, { hint });
-        else this.terminal.error(`Warning: ${message}\n${hint}\n`);
-        if (fails && format === 'json') await this.write(`${json}\n`);
-        continue;
+    try {
+      for await (const check of checks) {
+        if (check.part === 'reset') {
+          await this.write(report.flush());
+          const { message, hint, json } = resetReport(check, path, flags);
+          // Without the key, a restore can look like a reset. The missing key then fails the command.
+          const fails = !states.has('unreadable');
+          if (fails) alarm = new CommandFailure(ExitCode.Error, message, { hint });
+          if (fails && format === 'json') await this.write(`${json}\n`);
+          continue;
+        }
+        states.add(check.state);
+        if (check.state === 'refused') refusal ??= check.problem;
+        if (check.part !== 'window') await this.write(report.add(check));
+        else if (!flags.quiet || format === 'json' || check.state !== 'sound')
+          await this.write(report.flush() + windowLines(check));
       }
-      states.add(check.state);
-      if (check.state === 'refused') refusal ??= check.problem;
-      if (check.part !== 'window') await this.write(report.add(check));
-      else if (!flags.quiet || format === 'json' || check.state !== 'sound')
-        await this.write(report.flush() + windowLines(check));
+    } finally {
+      await this.write(report.flush());
+      const notes = report.notes(limitations);
+      if (notes !== '') this.terminal.error(notes);
     }
-    await this.write(report.flush());
-    const notes = report.notes(limitations);
-    if (notes !== '') this.terminal.error(notes);
     // The worst finding gives the exit code: 1 for damage or doubt, then 6 if the store has refused access
     // to a file, then 3 if an encrypted backup could not be read.
     if (alarm !== undefined) throw alarm;

@@ -1,4 +1,7 @@
+import { requireNoShortfall } from '../../base/shortfall.js';
+import { ownBumpText } from '../../cli/backup/restore-report.js';
 import { restoreWords } from '../../cli/backup/restore-words.js';
+import { badArguments } from '../../cli/exit.js';
 import { RESTORE_FLAGS } from '../../cli/files/member-flags.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -35,9 +38,9 @@ export default class SnapshotRestore extends RestoreCommand {
     const name = singleArgument(positionals, 'snapshot restore requires exactly one argument');
     this.checkFlags(flags);
     if (given.has('kubeadm') || given.has('static-pod')) {
-      this.terminal.error(
-        'Warning: snapshot restore takes nothing from static pods; "etcdkit backup restore" does, and reads the same files.\n',
-      );
+      throw badArguments('snapshot restore takes nothing from static pods', {
+        hint: '"etcdkit backup restore" does, and reads the same files',
+      });
     }
     const source = namedSource(name, {
       terminal: this.terminal,
@@ -47,12 +50,20 @@ export default class SnapshotRestore extends RestoreCommand {
     });
     const words = restoreWords(`${this.invocation.program} snapshot restore`, this.argv, flags);
     const member = { kind: 'member', ...memberOf(flags), recordedMembers: 'ignore' } as const;
-    const options = this.restoreOptions(flags, '--bump-revision=1000000000 --mark-compacted');
+    const options = this.restoreOptions(flags);
     const keptPrefix = await keptPrefixFor(member.directory, options);
     await withSource({ ...source, restoreWords: words, keptPrefix }, async (opened) => {
       const path = await opened.path();
       const { isDisposable, backup } = opened;
-      await restore({ path, name, isDisposable, backup }, member, options);
+      const { decryptionKeys } = source;
+      const input = { path, name, isDisposable, backup };
+      const { bumpRevision, shortfalls } = await restore(input, member, {
+        ...options,
+        decryptionKeys,
+      });
+      if (bumpRevision !== options.bumpRevision)
+        this.terminal.error(`${ownBumpText(bumpRevision)}\n`);
+      requireNoShortfall(shortfalls);
     });
   }
 }

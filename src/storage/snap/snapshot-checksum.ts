@@ -21,6 +21,11 @@ export function hasTrailingHash(bytes: number): boolean {
   return bytes % SECTOR_BYTES === HASH_BYTES;
 }
 
+/** Returns whether a file of this size may be a member's database, which never had a hash. */
+export function endsWithPage(bytes: number): boolean {
+  return bytes % SECTOR_BYTES === 0;
+}
+
 /**
  * Computes the SHA-256 of a snapshot as the snapshot is received, and compares the result with the
  * trailing hash.

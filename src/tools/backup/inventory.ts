@@ -68,8 +68,12 @@ export async function readInventory(
     const inventory = inventoryOf(entries, files, nowMillis, lost);
     // A listing takes time. If a backup follower merges segments meanwhile, the listing can miss
     // both the merged segment and the small ones that it replaces, and so shows a gap that is not
-    // there. A gap counts as real once two listings in a row show it.
-    const gaps = inventory.chains.flatMap(({ cutOff }) => cutOff?.file ?? []).join();
+    // there. It can also see an index and miss its new segment. A loss counts as real once two
+    // listings in a row show it.
+    const gaps = inventory.chains
+      .flatMap(({ cutOff }) => cutOff?.file ?? [])
+      .concat(lostEnd(inventory) ?? [])
+      .join();
     if (gaps === '' || gaps === known || listings === MAX_LISTINGS) return inventory;
     known = gaps;
   }
@@ -162,11 +166,10 @@ export function laterOrphan(
 }
 
 /**
- * Returns a warning if the newest segments are lost: the index, checksum or mark of revisions is
- * left that come after the end of the latest timeline. A drill then fails. A restore only warns,
- * because somebody may have removed a bad segment on purpose.
+ * Says so if the newest segments are lost: the index, checksum or mark of revisions is left that
+ * come after the end of the latest timeline.
  */
-export function lostEndWarning({ files, timelines }: Inventory): string | undefined {
+export function lostEnd({ files, timelines }: Inventory): string | undefined {
   const chains = timelines.at(-1)?.chains ?? [];
   const newest = furthestOf(chains);
   if (newest === undefined || newest.cutOff !== undefined) return undefined;

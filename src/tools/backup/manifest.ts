@@ -141,6 +141,8 @@ export interface Manifest {
         readonly bumped_to?: number | undefined;
       }
     | undefined;
+  /** Set by `--accept-reset`: all keys were deleted on purpose, up to this revision. */
+  readonly accepted_empty?: number | undefined;
   /** The ids that the cluster had before it was restored under this one. */
   readonly succeeds?: readonly string[] | undefined;
   /** Set if the member served keys of the v2 API, which no snapshot has. */
@@ -189,6 +191,11 @@ export function keyKindOf(keys: EncryptionKeys | undefined): Manifest['key_kind'
 export function keyText({ key_ids, key_kind, file }: Manifest): string {
   if (!file.encodings.includes('age')) return 'none';
   return key_ids?.join(' or ') ?? `${key_kind === 'passphrase' ? 'passphrase' : 'key'}:unknown`;
+}
+
+/** Returns the number of keys that a client can read: all but the row of a bump. */
+export function readableKeys({ keys, bumped_to }: Pick<Manifest, 'keys' | 'bumped_to'>): number {
+  return bumped_to === undefined ? keys : keys - 1;
 }
 
 /** Returns what is known to be wrong with a backup. */

@@ -47,13 +47,13 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     throw badArguments(`unknown --format "${flags.format}": use etcdkit or etcd`);
   }
 
-  /**
-   * Translates the flags into the options of the restore.
-   * @param bumpAdvice the flags with which this command bumps the revision
-   */
-  protected restoreOptions(flags: RestoreFlags, bumpAdvice: string): RestoreOptions {
+  /** Translates the flags into the options of the restore. */
+  protected restoreOptions(flags: RestoreFlags): RestoreOptions {
+    const isOwn = this.invocation.program === 'etcdkit';
+    const ownBumps = this.parsedArguments.given.has('bump-revision') ? 'never' : 'for-kubernetes';
     return {
-      bumpAdvice,
+      bumps: isOwn ? ownBumps : 'as-etcd',
+      keepsEtcdMessages: !isOwn,
       abortable: undoneBySignals,
       onNotice: noticesOn(this.terminal),
       logger: this.#logger(),

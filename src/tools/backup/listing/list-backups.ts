@@ -3,11 +3,13 @@ import { noBackups } from '../../stores/no-backups.js';
 import { openStore } from '../../stores/open-store.js';
 import type { CatalogEntry } from '../catalog.js';
 import { type Archive, archivesIn } from '../included/archive-name.js';
-import { byBackup, clockWarning, type Inventory, readInventory } from '../inventory.js';
+import { byBackup, clockWarning, type Inventory, lostEnd, readInventory } from '../inventory.js';
 import { keyText, problemOf } from '../manifest.js';
 import { changesOf, type StoredChanges } from '../segments/stored-changes.js';
 import { gapText, keySpans, type Span } from '../spans.js';
+import { Ancestry } from '../timelines/ancestry.js';
 import { clustersWarning } from '../timelines/clusters.js';
+import { findEmptyEnd } from '../timelines/empty-end.js';
 import { alarmingChanges, changeText } from '../timelines/history-change.js';
 import { looksReset } from '../timelines/reset.js';
 import {
@@ -52,8 +54,8 @@ export interface Listing extends Record<'hasChanges' | 'hasKeys' | 'hasArchives'
   /** A line for each timeline after the first, which says where it comes from. */
   readonly origins: readonly string[];
   readonly nowMillis: number;
-  /** Returns a problem unless the newest state is known to be at most this old. */
-  ageProblem(maxAgeMillis: number): string | undefined;
+  /** Returns a problem unless the newest state is at most this old, and a restore would take it. */
+  ageProblem(maxAgeMillis: number): Promise<string | undefined>;
 }
 
 /**
@@ -86,7 +88,14 @@ export async function listBackups(
     hasKeys: chains.some(({ manifest }) => manifest.key_ids !== undefined),
     hasArchives: archives.length > 0,
     nowMillis,
-    ageProblem: (maxAgeMillis) => windowProblems(inventory, { windowMillis: 0, maxAgeMillis })[0],
+    async ageProblem(maxAgeMillis) {
+      const [problem = lostEnd(inventory)] = windowProblems(inventory, {
+        windowMillis: 0,
+        maxAgeMillis,
+      });
+      const empty = problem ? undefined : await findEmptyEnd(new Ancestry(timelines, { store }));
+      return problem ?? (empty && `${empty.problem}; "backup verify" says what to do`);
+    },
   };
 }
 

@@ -8,6 +8,7 @@ import { KeyTrial } from '../encryption/key-ids.js';
 import { keyText, logPositionOf, problemOf } from '../manifest.js';
 import { storedChains, type UnpackSettings, withTimelines } from '../restore/recovered-snapshot.js';
 import { choiceWarnings } from '../restore/restore-advice.js';
+import { chooseState } from '../restore/state-choice.js';
 import { type Chain, furthestOf } from '../segments/chain.js';
 import { planRecovery } from '../segments/recovery-plan.js';
 import { indexedFile } from '../segments/segment-index.js';
@@ -174,12 +175,15 @@ export class StoreReader {
     const last = chains.find(({ manifest }) => manifest === plan?.manifest) ?? newest;
     const shortfalls = storeShortfalls(this.#targets, last, state);
     const own = timelineWith(timelines, last);
-    const opened = await this.#openUsable(own, chainsUpTo(own, last));
+    const { doubt, ...opened } = await this.#openUsable(own, chainsUpTo(own, last));
+    if (doubt !== undefined) shortfalls.push({ kind: 'doubtful-data', text: doubt });
     return { ...opened, last: plan?.revision ?? Infinity, shortfalls };
   }
 
-  openTimeline(number: number): Promise<OpenTimeline> {
-    return this.#openUsable(this.#timeline(number));
+  async openTimeline(number: number): Promise<OpenTimeline> {
+    const { doubt, ...opened } = await this.#openUsable(this.#timeline(number));
+    if (doubt !== undefined) this.#access.onNotice?.(`Warning: ${doubt}`);
+    return opened;
   }
 
   /**
@@ -187,12 +191,13 @@ export class StoreReader {
    * @throws ToolError if the store does not have the state
    */
   async openState(state: RecoveryTarget): Promise<OpenState | undefined> {
-    const { store, keys, scope, onNotice } = this.#access;
+    const { store, scope, onNotice } = this.#access;
     const inventory = this.#targets[0]?.inventory;
     const chains = await storedChains(this.location, this.#targets, state, this.#access);
-    const { manifest, revision } = await planRecovery(store, chains, state, keys);
-    const chosen = chains.find((chain) => chain.manifest === manifest);
-    if (inventory === undefined || chosen === undefined) return undefined;
+    if (inventory === undefined) return undefined;
+    const request = { ...this.#access, location: this.location, inventory, state };
+    const { manifest, revision } = await chooseState(chains, request);
+    const chosen = chains.find((chain) => chain.manifest === manifest) as Chain;
     const announce = (): void => {
       const choice = { store, inventory, chosen, revision, state, isNamed: false };
       for (const warning of choiceWarnings(choice)) onNotice?.(`Warning: ${warning}`);
@@ -236,12 +241,19 @@ export class StoreReader {
     return numberedTimeline(this.#ancestry.timelines, number);
   }
 
-  async #openUsable(timeline: StoreTimeline, chains = timeline.chains): Promise<OpenTimeline> {
+  async #openUsable(
+    timeline: StoreTimeline,
+    chains = timeline.chains,
+  ): Promise<OpenTimeline & { readonly doubt: string | undefined }> {
     const readable = await withoutOtherKeys(chains, this.#trial);
     const used = withoutCovered(readable, withoutDoubtful(readable));
     const doubtful = used.findLast(isDoubtful);
-    if (doubtful !== undefined) this.#access.onNotice?.(`Warning: ${doubtText(doubtful.manifest)}`);
-    return { ...openChains(used, this.#access, this.#access.scope), timeline: outlineOf(timeline) };
+    const doubt = doubtful && doubtText(doubtful.manifest);
+    return {
+      ...openChains(used, this.#access, this.#access.scope),
+      timeline: outlineOf(timeline),
+      doubt,
+    };
   }
 }
 

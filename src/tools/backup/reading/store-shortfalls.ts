@@ -1,12 +1,12 @@
 import type { RecoveryTarget } from '../../../base/recovery-target.js';
-import { laterOrphan, lostEndWarning } from '../inventory.js';
+import { laterOrphan, lostEnd } from '../inventory.js';
 import type { Chain } from '../segments/chain.js';
 import { millisOfName } from '../segments/segment.js';
 import type { BackupTarget } from '../stores/backup-location.js';
 import { latestTimelineOf } from '../timelines.js';
 
 export interface StoreShortfall {
-  readonly kind: 'stale-end' | 'unusable-backup' | 'unconfirmed';
+  readonly kind: 'stale-end' | 'unusable-backup' | 'doubtful-data';
   readonly text: string;
 }
 
@@ -46,8 +46,8 @@ export function storeShortfalls(
   // What the store has lost at its end does not belong to a timeline that a restore has left.
   const { clusterId } = last.manifest;
   if (!latestTimelineOf(inventory?.timelines ?? [], clusterId)?.chains.includes(last)) return found;
-  const lostEnd = inventory && readsEnd ? lostEndWarning(inventory) : undefined;
-  if (lostEnd !== undefined) found.push({ kind: 'unconfirmed', text: lostEnd });
+  const lost = inventory && readsEnd ? lostEnd(inventory) : undefined;
+  if (lost !== undefined) add(true, lost);
   const orphan = inventory && laterOrphan(inventory, last);
   const isNamedAbove = targets.some(({ name }) => name === orphan?.backup);
   if (orphan !== undefined && !isNamedAbove && readsEnd && timeMillis === Infinity) {

@@ -6,6 +6,7 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { temporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { isLatest, type RecoveryTarget, type RestoreWords } from '../../../base/recovery-target.js';
+import { requireNoShortfall, type Shortfall } from '../../../base/shortfall.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { BackupDamage } from '../../archives/damage.js';
 import { BackupKeyError } from '../../encryption/encryption-keys.js';
@@ -15,15 +16,9 @@ import { type BackupStore, StoreError } from '../../stores/store.js';
 import { backupError } from '../backup-error.js';
 import { withoutDoubtful } from '../doubt.js';
 import { KeyTrial } from '../encryption/key-ids.js';
-import {
-  type Inventory,
-  inventoryOf,
-  laterOrphan,
-  lostEndWarning,
-  readInventory,
-} from '../inventory.js';
+import { type Inventory, inventoryOf, laterOrphan, lostEnd, readInventory } from '../inventory.js';
 import { type ListedSpan, listedSpans } from '../listing/list-backups.js';
-import { keyText, v2Warning } from '../manifest.js';
+import { keyText, readableKeys, v2Warning } from '../manifest.js';
 import { restorablePeriod } from '../metrics/backup-metrics.js';
 import { updateMetricsFile } from '../metrics/metrics-file.js';
 import { chainsWithin } from '../retention/recovery-window.js';
@@ -37,10 +32,8 @@ import { verifyChanges } from '../segments/stored-changes.js';
 import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
 import { type BackupTarget, backupTargets } from '../stores/backup-location.js';
 import { clustersWarning } from '../timelines/clusters.js';
-import { changeText } from '../timelines/history-change.js';
+import { type EmptyEnd, emptyEndAdvice } from '../timelines/empty-end.js';
 import { recordTimelines } from '../timelines/record-timelines.js';
-import { type Reset, resetAdvice, resetText } from '../timelines/reset.js';
-import { historyChanges } from '../timelines.js';
 import {
   spansAcrossRestores,
   spansWithin,
@@ -133,13 +126,9 @@ export interface WindowCheck {
   readonly earlier: readonly ListedSpan[];
 }
 
-/** The backups may be intact, but their cluster has come back empty. */
-export interface ResetCheck {
+/** The backups may be intact, but their cluster has come back empty, or all keys were deleted. */
+export interface ResetCheck extends Pick<EmptyEnd, 'problem' | 'timeline' | 'dataTimeline'> {
   readonly part: 'reset';
-  readonly problem: string;
-  /** The numbers of the timeline that began empty, and of the one before it. */
-  readonly timeline: number;
-  readonly dataTimeline: number;
   /** Returns the commands that restore either state, or accept the reset. */
   advice(words: RestoreWords): string;
 }
@@ -150,7 +139,8 @@ const MISCOUNT = /has the number of keys (\d+) instead of (\d+)$/;
 /**
  * Checks backups, and writes the results into their manifests.
  * @param location a directory or bucket of backups, or one file
- * @throws ToolError, also if no backup was checked
+ * @throws ToolError, also if no backup was checked; after sound results, a ShortfallError if they
+ *   do not cover all that a restore needs
  */
 export async function* checkBackups(
   location: string,
@@ -169,8 +159,10 @@ export async function* checkBackups(
     };
     await updateMetricsFile({ fs: nodeFs, path: metricsFile }, 'drill', outcome, restorable);
   };
+  const shortfalls: Shortfall[] = [];
   try {
     const targets = await chosenTargets(location, options);
+    shortfalls.push(...uncheckedParts(targets, options));
     const states = new Set<BackupCheck['state']>();
     const lost = new Set<string>();
     const unread = new Set<string>();
@@ -199,36 +191,47 @@ export async function* checkBackups(
     if (startMember)
       await recordFailure(last, damage, states.has('unreadable') ? undefined : reset, options);
     if (reset !== undefined) {
-      yield {
-        part: 'reset',
-        problem: resetText(reset),
-        timeline: reset.emptied.number,
-        dataTimeline: reset.before.number,
-        advice: (words) => resetAdvice(reset, location, words),
-      };
+      const { problem, timeline, dataTimeline } = reset;
+      const advice = (words: RestoreWords): string => emptyEndAdvice(reset, location, words);
+      yield { part: 'reset', problem, timeline, dataTimeline, advice };
     }
-    if (demand !== undefined && after !== undefined) {
-      yield await checkWindow(last.store, after, demand, unread, options);
-    }
+    const window =
+      demand && after && (await checkWindow(last.store, after, demand, unread, options));
+    if (window !== undefined) yield window;
     const bytes = last.manifest instanceof Error ? undefined : last.manifest?.file.bytes;
     const isSound = states.size === 1 && states.has('sound') && reset === undefined;
-    await record(isSound, bytes, after && restorablePeriod(unbrokenSpans(after).spans));
+    const period = after && restorablePeriod(unbrokenSpans(after).spans);
+    await record(isSound && shortfalls.length === 0, bytes, period);
+    // The caller fails on any other result, which is graver.
+    if (!isSound || (window?.state ?? 'sound') !== 'sound') return;
   } catch (error) {
     await record(false).catch((refusal: unknown) => {
       options.onNotice?.(`the metrics are not written: ${errorMessage(refusal)}`);
     });
     throw backupError(error);
   }
+  requireNoShortfall(shortfalls);
+}
+
+/** Yields what a restore would miss, although the chosen backups may be sound. */
+function* uncheckedParts(
+  targets: readonly BackupTarget[],
+  { all, state = {} }: CheckOptions,
+): Generator<Shortfall> {
+  const { inventory, isNamed } = targets[0] ?? {};
+  if (inventory === undefined || isNamed || all || !isLatest(state)) return;
+  const text = clustersWarning(inventory.chains);
+  if (text !== undefined) yield { kind: 'unchecked', text, hint: '--all checks all of them' };
 }
 
 /** Records why a drill has failed, if it has, so that nobody takes it for one that passed. */
 async function recordFailure(
   { store, name, inventory }: BackupTarget,
   damage: string | undefined,
-  reset: Reset | undefined,
+  reset: EmptyEnd | undefined,
   options: CheckOptions,
 ): Promise<void> {
-  const reason = reset === undefined ? damage : resetText(reset);
+  const reason = reset?.problem ?? damage;
   if (reason === undefined || inventory === undefined) return;
   const at = isoText(nodeClock.wallMillis());
   const failure = { at, reason, ...(reset && { is_reset: true as const }) };
@@ -284,8 +287,6 @@ async function chosenTargets(
     );
   }
   if (inventory === undefined) requireLatest(location, state);
-  const ambiguity = inventory && !isNamed && clustersWarning(inventory.chains);
-  if (ambiguity) onNotice?.(`Warning: ${ambiguity}`);
   if (all || inventory === undefined) return targets;
   if (!isLatest(state)) {
     const chains = await storedChains(location, targets, state, options);
@@ -401,21 +402,19 @@ async function* checkTargets(
   lost: Set<string>,
   options: CheckOptions,
 ): AsyncGenerator<BackupCheck> {
-  for (const target of targets)
-    yield* checkTarget(target, target === targets.at(-1), lost, options);
-  const { store, inventory, isNamed } = targets[0] ?? {};
-  if (store === undefined || inventory === undefined || isNamed || !isLatest(options.state ?? {}))
-    return;
-  const newest = furthestOf(inventory.timelines.at(-1)?.chains ?? []);
-  // A listing can see an index and miss its new segment, so a second one has to confirm the loss.
-  const lostEnd = lostEndWarning(inventory) && lostEndWarning(await readInventory(store));
-  if (lostEnd && newest && options.startMember)
-    yield { name: newest.manifest.name, part: 'changes', state: 'damaged', problem: lostEnd };
-  else if (lostEnd) options.onNotice?.(`Warning: ${lostEnd}`);
-  const change = historyChanges(inventory.chains).at(-1);
-  if (change?.kind === 'emptied' && newest?.manifest.keys === 0)
-    options.onNotice?.(`Warning: ${changeText(store, change)}`);
-  const name = newest && laterOrphan(inventory, newest)?.backup;
+  const { inventory: listed, isNamed } = targets[0] ?? {};
+  const inventory = isNamed || !isLatest(options.state ?? {}) ? undefined : listed;
+  const newest = furthestOf(inventory?.timelines.at(-1)?.chains ?? []);
+  const problem = inventory && lostEnd(inventory);
+  for (const target of targets) {
+    for await (const check of checkTarget(target, target === targets.at(-1), lost, options)) {
+      const isCut = problem !== undefined && check.name === newest?.manifest.name;
+      if (!(isCut && check.part === 'changes' && check.state === 'sound')) yield check;
+    }
+  }
+  if (problem !== undefined && newest !== undefined)
+    yield { name: newest.manifest.name, part: 'changes', state: 'damaged', problem };
+  const name = inventory && newest && laterOrphan(inventory, newest)?.backup;
   if (name === undefined || targets.some((target) => target.name === name)) return;
   yield { name, part: 'changes', state: 'damaged', problem: 'their backup is missing or damaged' };
 }
@@ -568,7 +567,7 @@ async function checkSnapshot(
     const drill =
       startMember &&
       (async (snapshot: string, facts: SnapshotFacts) => {
-        const { drillSnapshot, readableKeys } = await import('./drill.js');
+        const { drillSnapshot } = await import('./drill.js');
         const millis = chain ? lastMillis(chain) : Date.parse(manifest?.startedAt ?? '');
         // The drill disarms any alarms in the snapshot, and so passes in spite of them. A real
         // restore keeps the alarms, so warn about them here.

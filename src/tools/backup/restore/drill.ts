@@ -12,6 +12,7 @@ import type { Row } from '../../../storage/backend/backend.js';
 import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
 import { readBboltFile } from '../../files/bbolt/read-bbolt.js';
 import { restoreSnapshot } from '../../files/snapshot-restore/snapshot-restore.js';
+import { readableKeys } from '../manifest.js';
 import type { SnapshotFacts } from '../snapshot-facts.js';
 import { DrillFailure } from './check-problem.js';
 
@@ -127,11 +128,6 @@ async function useMember({ endpoint }: DrillMember, facts: SnapshotFacts): Promi
     limit.cancel();
     client.close();
   }
-}
-
-/** The row of a revision bump counts as a key in a snapshot, but no read returns it. */
-export function readableKeys({ keys, bumped_to }: SnapshotFacts): number {
-  return bumped_to === undefined ? keys : keys - 1;
 }
 
 /**

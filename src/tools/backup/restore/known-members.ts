@@ -1,8 +1,10 @@
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shellWord } from '../../../base/shell-word.js';
+import { requireNoShortfall } from '../../../base/shortfall.js';
 import type { Member } from '../../../member/membership/member.js';
 import type { MemberTarget } from '../../files/snapshot-restore/data-directories.js';
 import { storedMembers } from '../../files/snapshot-restore/stored-members.js';
+import { revisionFlags } from '../segments/chain.js';
 import type { RecoveredSnapshot } from './recovered-snapshot.js';
 
 /** Who a restored member is, and who the others are. */
@@ -44,10 +46,12 @@ export class KnownMembers {
   }
 
   /** Says who else must be restored before the member with this name can serve. */
-  othersNotice(name: string): string | undefined {
+  othersNotice(name: string, backup: RecoveredSnapshot | undefined): string | undefined {
     const others = this.#members.filter((each) => each.name !== name).map((each) => each.name);
     if (others.length === 0) return undefined;
-    return `Restore ${others.map(shellWord).join(', ')} in the same way: the backup has them as members too.`;
+    // The latest state moves on while a backup follower runs.
+    const state = backup && sameStateFlags(backup);
+    return `Restore ${others.map(shellWord).join(', ')} in the same way${state ? `, with ${state}` : ''}: the backup has them as members too.`;
   }
 
   /**
@@ -74,6 +78,33 @@ export class KnownMembers {
   }
 }
 
-export function outdatedMembersText({ manifest, revision }: RecoveredSnapshot): string {
-  return `the members are restored as of ${manifest?.startedAt}. They may have been different at revision ${revision}; to choose others, restore with --initial-cluster.`;
+/** Returns the flags that choose the same state of a store again; undefined for a named backup. */
+export function sameStateFlags({
+  isChosen,
+  revision,
+  timeline,
+  stored,
+}: RecoveredSnapshot): string | undefined {
+  if (!isChosen || revision === undefined) return undefined;
+  const hasSeveral = (stored?.inventory.timelines.length ?? 0) > 1;
+  return revisionFlags({ timeline: hasSeveral ? timeline : undefined }, revision);
+}
+
+/**
+ * For a restore that takes its members from the full backup. A cluster of outdated ones may never
+ * reach a quorum.
+ * @param peerUrls those that the full backup has for the restored member
+ * @throws ShortfallError if the members are known to have changed up to the restored revision
+ */
+export async function requireCurrentMembers(
+  backup: RecoveredSnapshot | undefined,
+  peerUrls?: string,
+): Promise<void> {
+  if (!backup?.hasOtherMembers) return;
+  const known = await KnownMembers.of(backup.path);
+  const recorded = known.settingsOf(known.names[0] ?? '')?.initialCluster ?? 'NAME=PEER_URL,...';
+  const own = peerUrls === undefined ? '' : ` --initial-advertise-peer-urls=${shellWord(peerUrls)}`;
+  const text = `the backup has the members as of ${backup.manifest?.startedAt}, and they may have been different at revision ${backup.revision}`;
+  const hint = `name the members. For those of the backup, add --initial-cluster=${shellWord(recorded)}${own}`;
+  requireNoShortfall([{ kind: 'unconfirmed', text, hint }], 'nothing was restored');
 }

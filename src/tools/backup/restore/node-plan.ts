@@ -21,7 +21,7 @@ import {
 import { ARCHIVE_LIMITS } from '../included/archive.js';
 import { nodeName } from '../included/archive-name.js';
 import { objectSamples } from '../kubernetes-data.js';
-import { KnownMembers, outdatedMembersText } from './known-members.js';
+import { KnownMembers, requireCurrentMembers } from './known-members.js';
 import {
   type ExplicitSettings,
   type PodMember,
@@ -111,8 +111,8 @@ export async function planNode(
   }
 
   if (started !== undefined) await requireDataOf(started, pod, request);
-  if (pod !== undefined && snapshot.hasOtherMembers && explicit.initialCluster === undefined)
-    onWarning(outdatedMembersText(snapshot));
+  if (pod !== undefined && explicit.initialCluster === undefined)
+    await requireCurrentMembers(snapshot);
   for (const warning of facts.files?.warnings ?? []) onWarning(warning);
   return { ...facts, pod };
 }

@@ -6,6 +6,7 @@ import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { removeIfPresent } from '../../../base/platform/files/whole-file.js';
 import { isLatest, type RecoveryTarget, type RestoreWords } from '../../../base/recovery-target.js';
+import { requireNoShortfall } from '../../../base/shortfall.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { BackupDamage } from '../../archives/damage.js';
 import { BackupKeyError, type DecryptionKeys } from '../../encryption/encryption-keys.js';
@@ -29,19 +30,19 @@ import { requireTagged } from '../tags.js';
 import { Ancestry } from '../timelines/ancestry.js';
 import { clustersOf } from '../timelines/clusters.js';
 import { withFinishedComparisons } from '../timelines/continuity.js';
-import { requireNoReset } from '../timelines/reset.js';
-import { numberedTimeline, timelinesOf, timelineWith } from '../timelines.js';
+import { numberedTimeline, type StoreTimeline, timelinesOf, timelineWith } from '../timelines.js';
+import { gardenerFile, unreadDeltas } from '../unpacking/gardener-files.js';
 import { unpackBackup } from '../unpacking/unpack.js';
 import {
   choiceWarnings,
   hasOtherMembers,
   hasOtherUsers,
-  requireNoLaterChanges,
   requireOneCluster,
   wantsEndOfStore,
   withAdvice,
   withKeyAdvice,
 } from './restore-advice.js';
+import { chooseState } from './state-choice.js';
 import type { StoredState } from './stored-files.js';
 
 /*
@@ -67,8 +68,6 @@ export interface RecoveredSnapshot {
   readonly timeline?: number | undefined;
   /** The highest cluster revision found in any backup; 0 without a manifest. */
   readonly knownRevision: number;
-  /** When the cluster was at `knownRevision`; undefined without a manifest. */
-  readonly knownMillis: number | undefined;
   /** Whether the backup was chosen from a directory or bucket, and not named by the user. */
   readonly isChosen: boolean;
   /** Whether the cluster may have had other users or roles at that revision than the snapshot. */
@@ -83,7 +82,7 @@ export interface UnpackSettings extends OperationOptions {
   readonly keys?: DecryptionKeys | undefined;
   /** Size limit of a snapshot without a manifest. */
   readonly maxBytes?: number | undefined;
-  /** Set by a restore. It then refuses to choose the state of a cluster that came back empty. */
+  /** Set by a restore. A refusal repeats them with the flag for each choice. */
   readonly restoreWords?: RestoreWords | undefined;
   /** Gets lines for the user: warnings, and which backup was chosen. */
   readonly onNotice?: ((line: string) => void) | undefined;
@@ -115,24 +114,34 @@ export interface RecoverOptions extends UnpackOptions {
  * @throws ToolError, StoreError, and the errors of damaged databases
  */
 export async function recoverSnapshot(options: RecoverOptions): Promise<RecoveredSnapshot> {
-  const { location, state, readsRevisions } = options;
+  const { location, state } = options;
   const targets = await withTimelines(await backupTargets(location), options);
   const chains = await storedChains(location, targets, state, options);
   const latest = targets.at(-1);
   if (latest === undefined) throw new Error('no backup was found');
   const { manifest, inventory, isNamed = false } = latest;
-  if (manifest === undefined) {
-    requireLatest(location, readsRevisions ? { ...state, revision: undefined } : state);
-  }
+  if (manifest === undefined) await requireWholeFile(latest, options);
   // If the wanted backup has a damaged manifest, an older one must not be restored in silence.
   const isWantedUnusable =
     (isNamed || wantsEndOfStore(inventory, state)) && manifest instanceof Error;
   if (inventory === undefined || isWantedUnusable) return recoverWithoutManifest(latest, options);
-  if (options.restoreWords !== undefined && !isNamed && isLatest(state)) {
-    const ancestry = new Ancestry(inventory.timelines, { ...options, store: latest.store });
-    await requireNoReset(ancestry, location, options.restoreWords);
-  }
   return recoverFromChains(latest, inventory, chains, options);
+}
+
+/**
+ * A snapshot without a manifest has one state. If deltas of Gardener follow it, a restore takes it
+ * only if the user names its revision.
+ * @throws ToolError, StoreError
+ */
+async function requireWholeFile(
+  { store, file }: BackupTarget,
+  { location, state, readsRevisions, restoreWords }: RecoverOptions,
+): Promise<void> {
+  const full = gardenerFile(file);
+  const hasRevision = readsRevisions || state.revision === full?.revision;
+  requireLatest(location, hasRevision ? { ...state, revision: undefined } : state);
+  if (full?.isFull && restoreWords !== undefined && state.revision === undefined)
+    requireNoShortfall(unreadDeltas(store, await store.list(), full), 'nothing was restored');
 }
 
 /**
@@ -165,9 +174,10 @@ async function recoverFromChains(
   // without the changes that are stored after it.
   const named = isNamed && isLatest({ ...state, timeline: undefined }) ? chains[0] : undefined;
   const wanted = named ? { revision: named.manifest.revision } : state;
-  const first = await planRecovery(store, chains, wanted, keys);
+  const first = isNamed
+    ? await planRecovery(store, chains, wanted, keys)
+    : await chooseState(chains, { ...options, store, inventory });
   const history = timelineWith(timelinesOf(chains), first).chains;
-  if (wantsEndOfStore(inventory, wanted)) requireNoLaterChanges(inventory, history);
   const others = plansFor(history, first.revision).filter((at) => at.manifest !== first.manifest);
   const { plan, path } = await unpackAny(store, first, others, options).catch(
     async (failure: unknown) => {
@@ -180,7 +190,7 @@ async function recoverFromChains(
   for (const warning of choiceWarnings({ store, inventory, chosen, revision, state, isNamed })) {
     options.onNotice?.(`Warning: ${warning}`);
   }
-  // A restore can raise the revision above all that clients may have seen (`../revision-bump.ts`).
+  // A restore can raise the revision above all that clients may have seen (`kubernetes-bump.ts`).
   // For that it needs the highest revision in any backup of the store, including those of other
   // histories.
   const known = furthestOf(inventory.chains) ?? chosen;
@@ -190,7 +200,6 @@ async function recoverFromChains(
     revision,
     timeline: timelineWith(inventory.timelines, chosen).number,
     knownRevision: known.end.revision,
-    knownMillis: known.untilMillis,
     stored: {
       store,
       inventory,
@@ -258,11 +267,7 @@ export function requireLatest(location: string, state: RecoveryTarget): void {
  * Returns the location of the latest backup with a tag.
  * @throws ToolError if there is none, or it is uncertain which one is meant; StoreError
  */
-export async function taggedLocation(
-  location: string,
-  tag: string,
-  onWarning: (warning: string) => void,
-): Promise<string> {
+export async function taggedLocation(location: string, tag: string): Promise<string> {
   const { chains, entries } = await readInventory(await openStore(location));
   const tagged = requireTagged(chains, tag);
   if (clustersOf(chains).filter((own) => tagged.some((chain) => own.includes(chain))).length > 1) {
@@ -272,9 +277,9 @@ export async function taggedLocation(
   const { name } = (withoutDoubtful(tagged).at(-1) ?? (tagged.at(-1) as Chain)).manifest;
   const unknown = entries.findLast((entry) => entry.manifest instanceof Error && entry.name > name);
   if (unknown !== undefined) {
-    onWarning(
-      `the later backup ${unknown.name} may have this tag too, but its manifest cannot be read`,
-    );
+    const text = `the later backup ${unknown.name} may have this tag too, but its manifest cannot be read`;
+    const hint = `the last backup that is known to have it is ${name}; give that name instead of --tag`;
+    requireNoShortfall([{ kind: 'unconfirmed', text, hint }]);
   }
   return locationIn(location, name);
 }
@@ -315,13 +320,21 @@ export async function storedChains(
     if (timeline === undefined || named.length > 0) return named;
     throw new ToolError('invalid-argument', `${location} is not on timeline ${timeline.number}`);
   }
-  if (timeline === undefined) {
-    requireOneCluster(location, store, inventory, state);
-    return inventory.chains;
+  if (timeline === undefined) requireOneCluster(location, store, inventory, state);
+  const { revision } = state;
+  const wanted = timeline ?? timelines.at(-1);
+  if (revision === undefined || wanted === undefined) return (timeline ?? inventory).chains;
+  // After a restore, a revision means what it means to the cluster that runs now.
+  const holder = await new Ancestry(timelines, { ...settings, store }).holderOf(wanted, revision);
+  const has = ({ chains }: StoreTimeline): boolean => plansFor(chains, revision).length > 0;
+  const others = timeline !== undefined || has(holder) ? [] : timelines.filter(has);
+  if (others.length > 0) {
+    const message = `the backups have revision ${revision} only on a timeline that the cluster has left`;
+    const flags = others.map(({ number }) => revisionFlags({ timeline: number }, revision));
+    throw new ToolError('failed', message, { hint: `${flags.join(' or ')} gives that state` });
   }
-  if (state.revision === undefined) return timeline.chains;
-  const ancestry = new Ancestry(timelines, { ...settings, store });
-  return (await ancestry.holderOf(timeline, state.revision)).chains;
+  // If no timeline has the revision, the error lists what all of them have.
+  return (timeline !== undefined || has(holder) ? holder : inventory).chains;
 }
 
 /** Writes the planned state to a snapshot file, and returns its path. */
@@ -341,7 +354,6 @@ const NO_MANIFEST = {
   manifest: undefined,
   revision: undefined,
   knownRevision: 0,
-  knownMillis: undefined,
   isChosen: false,
   hasOtherUsers: false,
   hasOtherMembers: false,

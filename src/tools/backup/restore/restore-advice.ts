@@ -7,19 +7,17 @@ import type { BackupStore } from '../../stores/store.js';
 import { isLostFile } from '../backup-error.js';
 import { doubtText, isDoubtful } from '../doubt.js';
 import type { KeyTrial } from '../encryption/key-ids.js';
-import { clockWarning, type Inventory, laterOrphan, lostEndWarning } from '../inventory.js';
-import { keyText, type Manifest, v2Warning } from '../manifest.js';
+import { clockWarning, type Inventory } from '../inventory.js';
+import { keyText, type Manifest } from '../manifest.js';
 import { type Chain, furthestOf, revisionFlags } from '../segments/chain.js';
 import { plansFor, type RecoveryPlan } from '../segments/recovery-plan.js';
 import { coveredTimes } from '../spans.js';
 import { clusterIdOf, clustersOf } from '../timelines/clusters.js';
 import { alarmingChanges, changeText } from '../timelines/history-change.js';
-import { timelineWith } from '../timelines.js';
 
 /*
- * What a restore tells the user besides its result: warnings that the chosen state may not be the
- * one they want, refusals where a choice would be a guess, and hints that name another state to try
- * after a failure. `recovered-snapshot.ts` calls these functions.
+ * What a reader of a store tells the user besides the state that they have asked for: that there are
+ * others which they may want, and hints that name a state to try after a failure.
  */
 
 /** Which state of a store is restored. */
@@ -37,26 +35,11 @@ interface Choice {
 /** Yields the reasons for which the user may want another state. */
 export function* choiceWarnings(choice: Choice): Generator<string> {
   const { chosen, state, isNamed } = choice;
-  const omitted = v2Warning(chosen.manifest);
-  if (omitted !== undefined) yield omitted;
-  yield* doubtWarnings(choice);
+  // Only a backup that the user has named can be doubtful here.
+  if (isDoubtful(chosen)) yield doubtText(chosen.manifest);
   if (isNamed) yield* namedFileWarnings(choice);
-  else if (state.timeline !== undefined) yield* timelineWarnings(choice);
-  else if (state.revision !== undefined) yield* revisionWarnings(choice);
-  else yield* timeWarnings(choice);
-}
-
-/** The chosen backup is doubtful, or is not the latest only because that is. */
-function* doubtWarnings({ store, inventory, chosen, state, isNamed }: Choice): Generator<string> {
-  if (isDoubtful(chosen)) return yield doubtText(chosen.manifest);
-  if (isNamed || !isLatest({ ...state, timeline: undefined })) return;
-  const timeline =
-    state.timeline === undefined
-      ? inventory.timelines.at(-1)
-      : timelineWith(inventory.timelines, chosen);
-  const newest = furthestOf(timeline?.chains ?? []);
-  if (newest === undefined || !isDoubtful(newest)) return;
-  yield `the newest state is left out, because ${doubtText(newest.manifest)}; to use it, name ${argumentsFor(store, newest)}`;
+  else if (state.timeline === undefined && state.revision === undefined)
+    yield* timeWarnings(choice);
 }
 
 /** The user has named a file, and may not know that later changes are stored after it. */
@@ -64,12 +47,6 @@ function* namedFileWarnings({ chosen, revision, state }: Choice): Generator<stri
   const { end, untilMillis } = chosen.restorable ?? chosen;
   if (!isLatest(state) || end.revision === revision) return;
   yield `this file has revision ${revision}; add --rev=${end.revision} for the changes that are stored after it, until ${isoText(untilMillis)}`;
-}
-
-/** The user has chosen a timeline, whose last state may be older than the newest once stored. */
-function* timelineWarnings({ inventory, state }: Choice): Generator<string> {
-  const lostEnd = wantsEndOfStore(inventory, state) ? lostEndWarning(inventory) : undefined;
-  if (lostEnd !== undefined) yield lostEnd;
 }
 
 /** Whether the last state of the latest timeline is wanted, with or without naming the timeline. */
@@ -82,23 +59,9 @@ export function wantsEndOfStore(
   );
 }
 
-/** The user has chosen a revision, which after a restore may stand for two different states. */
-function* revisionWarnings({ store, inventory, chosen, revision }: Choice): Generator<string> {
-  const rival = inventory.chains.findLast(
-    ({ timeline, manifest, end }) =>
-      timeline !== chosen.timeline &&
-      manifest.compactRevision <= revision &&
-      revision <= end.revision,
-  );
-  if (rival === undefined) return;
-  const [used, other] = [chosen, rival].map(({ manifest }) => store.locate(manifest.file.name));
-  yield `the cluster was restored, so revision ${revision} may differ between ${used}, which is used, and ${other}; choose with --timeline=${chosen.timeline} or --timeline=${rival.timeline}`;
-}
-
 /**
- * The user wants the latest state, or that of a time. That state may be from after a loss of data,
- * may have been chosen by dates from a wrong clock, or may be older than the newest that was once
- * stored.
+ * The user wants the latest state, or that of a time. That state may be from after a restore
+ * or a deletion, or may have been chosen by dates from a wrong clock.
  */
 function* timeWarnings({ store, inventory, chosen, revision, state }: Choice): Generator<string> {
   const { chains, entries } = inventory;
@@ -108,8 +71,6 @@ function* timeWarnings({ store, inventory, chosen, revision, state }: Choice): G
   const clock = clockWarning(inventory);
   if (clock !== undefined) yield clock;
   if (!isLatest(state)) return;
-  const lostEnd = lostEndWarning(inventory);
-  if (lostEnd !== undefined) yield lostEnd;
   if (chains.at(-1)?.restorable === undefined && chains.at(-1) !== chosen) {
     yield `the backup ${entries.at(-1)?.name} is damaged or archived; revision ${revision} comes from ${manifest.name} instead`;
   }
@@ -191,20 +152,6 @@ export function withAdvice(
 }
 
 /**
- * Refuses to restore "the latest state" if the store has newer changes whose full backup is lost.
- * The user would otherwise get an older state than they expect, without knowing it.
- * @throws ToolError
- */
-export function requireNoLaterChanges(inventory: Inventory, history: readonly Chain[]): void {
-  const newest = furthestOf(history);
-  const orphan = newest && laterOrphan(inventory, newest);
-  if (newest === undefined || orphan === undefined) return;
-  const message = `changes up to revision ${orphan.end.revision} are stored, but their backup ${orphan.backup} is missing or damaged`;
-  const hint = `${revisionFlags(newest, newest.end.revision)} restores the newest state without it`;
-  throw new ToolError('failed', message, { hint });
-}
-
-/**
  * Refuses to choose a backup from a store that several clusters share, because it might be that of
  * the wrong cluster.
  * @throws ToolError whose hint names the file to restore for each cluster
@@ -236,10 +183,13 @@ export function requireOneCluster(
   throw new ToolError('invalid-argument', message, { hint: lines.join('\n') || undefined });
 }
 
-/** Returns the arguments that choose the last state of a chain. */
-function argumentsFor(store: BackupStore, chain: Chain): string {
-  const { manifest, end } = chain;
-  return `${fileWord(store, chain)}${end.revision > manifest.revision ? ` --rev=${end.revision}` : ''}`;
+/** Returns the arguments that choose a state of a chain, by default its last one. */
+export function argumentsFor(
+  store: BackupStore,
+  chain: Chain,
+  revision = chain.end.revision,
+): string {
+  return `${fileWord(store, chain)}${revision === chain.manifest.revision ? '' : ` --rev=${revision}`}`;
 }
 
 /** Returns the path or URL of a backup's file, quoted for a shell. */

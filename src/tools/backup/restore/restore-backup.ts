@@ -4,14 +4,15 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { isPresent } from '../../../base/platform/files/path-kinds.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { shellWord } from '../../../base/shell-word.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { hasMember } from '../../files/snapshot-restore/restore-target.js';
-import { safeRevisionBump } from '../../files/snapshot-restore/revision-bump.js';
 import { type AtRestKeys, untriedKeyNotes } from '../../nodes/at-rest-keys.js';
 import { expiryText } from '../../nodes/certificate-dates.js';
 import { type Readiness, readinessOf } from '../../nodes/readiness.js';
 import { closingSteps } from './closing-steps.js';
+import { sameStateFlags } from './known-members.js';
 import { requireLostQuorum } from './living-cluster.js';
 import { controlPlaneHere, type NodeRequest, planNode } from './node-plan.js';
 import {
@@ -30,7 +31,7 @@ import type { FilesOfNode } from './stored-files.js';
 const API_SERVER_FILE = /\/(pki\/sa\.key|kube-apiserver\.yaml)$/;
 
 export interface RestoreRequest extends NodeRequest, StepOptions {
-  /** Whether the revision is bumped even if the options name no bump. */
+  /** Whether the revision is bumped even if the data does not look like that of Kubernetes. */
   readonly isForKubernetes: boolean;
   /** Whether a node is restored even if its peers have a quorum. */
   readonly replacesCluster: boolean;
@@ -49,7 +50,8 @@ export interface RestoredBackup extends RestoredData {
   readonly kind: 'restored';
   /** The revision of the keys; undefined if the snapshot has no manifest. */
   readonly revision: number | undefined;
-  readonly bumpRevision: bigint;
+  /** The flags that choose the same state again, unless the user has named a backup. */
+  readonly stateFlags: string | undefined;
   readonly node: RestoredNode | undefined;
 }
 
@@ -69,8 +71,6 @@ export interface RestoredNode {
   /** Set if the node is known to lack something. */
   readonly shortfall: Shortfall | undefined;
 }
-
-type Shortfall = { readonly message: string; readonly hint?: string };
 
 /**
  * Restores a backup: plans the node, writes the data, and then puts the included files back.
@@ -106,14 +106,18 @@ export async function restoreBackup(
     }
 
     const token = explicit.token ?? (plan?.pod?.member.token || options.token);
-    const bumpRevision = options.bumpRevision || (request.isForKubernetes ? bumpFor(backup) : 0n);
+    const bumps = request.isForKubernetes ? 'always' : options.bumps;
+    const { decryptionKeys } = request;
     const input = { path: backup.path, backup, isDisposable };
-    const data = destination
-      ? await restore(input, destination, { ...options, token, bumpRevision })
-      : { members: [], alarms: [] };
+    const data: RestoredData = destination
+      ? await restore(input, destination, { ...options, token, bumps, decryptionKeys })
+      : { members: [], alarms: [], bumpRevision: options.bumpRevision, shortfalls: [] };
+    const { bumpRevision } = data;
     const finished = plan && { ...request, ...plan, backup, location, bumpRevision };
     const node = finished && (await restoreNode(finished, request.filesRoot));
-    return { kind: 'restored', ...data, revision: backup.revision, bumpRevision, node };
+    const shortfalls = data.shortfalls.concat(node?.shortfall ?? []);
+    const state = { revision: backup.revision, stateFlags: sameStateFlags(backup) };
+    return { kind: 'restored', ...data, ...state, shortfalls, node };
   });
 }
 
@@ -130,17 +134,6 @@ function knownDirectory(request: NodeRequest, local: PodMember | undefined): str
   const { destination, staticPods, explicit } = request;
   if (staticPods !== undefined) return explicit.directory ?? local?.directory;
   return destination?.kind === 'member' ? destination.directory : undefined;
-}
-
-/**
- * Returns a bump above any revision that Kubernetes may have seen, from what the store knows of
- * later states. Its clients then notice the restore, and list their objects again.
- */
-function bumpFor({ revision, knownRevision, knownMillis, manifest }: RecoveredSnapshot): bigint {
-  const missed = revision === undefined ? 0 : Math.max(0, knownRevision - revision);
-  const lastKnownMillis = knownMillis ?? (manifest && Date.parse(manifest.startedAt));
-  const ageMillis = lastKnownMillis === undefined ? 0 : nodeClock.wallMillis() - lastKnownMillis;
-  return BigInt(safeRevisionBump(missed, ageMillis));
 }
 
 /** Writes the included files below `root`, if they are wanted, and works out what is left to do. */
@@ -185,19 +178,23 @@ function shortfallOf(
     const lacks = [...readiness.failures.map(shownText), ...atRest.failures];
     const hint = 'the backup lacks that; copy it from another node, or write it again';
     return {
-      message: `the node does not start with the restored files: ${lacks.join('; ')}`,
+      kind: 'not-written',
+      text: `the node does not start with the restored files: ${lacks.join('; ')}`,
       hint,
     };
   }
   if (atRest.failures.length > 0) {
     const hint =
       'the API server cannot read such values until its configuration has their key; --files-to DIR writes the files of the backup, if it includes any';
-    return { message: atRest.failures.join('\n'), hint };
+    return { kind: 'not-written', text: atRest.failures.join('\n'), hint };
   }
   // A node with etcd alone has no use for at-rest keys.
   const hasApiServer = files?.tree.files.some(({ path }) => API_SERVER_FILE.test(path));
   if (hasApiServer && atRest.unconfigured.length > 0)
-    return { message: `the restored files lack ${atRest.unconfigured.join(' and ')}` };
-  const message = 'some files are missing, because they could not be read when the backup was made';
-  return files?.isComplete === false ? { message } : undefined;
+    return {
+      kind: 'not-written',
+      text: `the restored files lack ${atRest.unconfigured.join(' and ')}`,
+    };
+  const text = 'some files are missing, because they could not be read when the backup was made';
+  return files?.isComplete === false ? { kind: 'not-written', text } : undefined;
 }

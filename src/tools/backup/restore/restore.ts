@@ -1,6 +1,8 @@
 import { resolve } from 'node:path';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shellWord } from '../../../base/shell-word.js';
+import type { Shortfall } from '../../../base/shortfall.js';
+import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { type AlarmName, alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
 import {
   type DirectoryOptions,
@@ -12,9 +14,12 @@ import {
 import { unpackingPrefix } from '../../files/snapshot-restore/restore-target.js';
 import { snapshotFileOf } from '../../files/snapshot-restore/snapshot-file.js';
 import { lagOf, lagText } from '../../replay/examination/database-lag.js';
+import { doubtText } from '../doubt.js';
 import { endsWithBump, hasKubernetesData } from '../kubernetes-data.js';
+import { v2Warning } from '../manifest.js';
 import { fitQuota } from './fit-quota.js';
-import { KnownMembers, outdatedMembersText } from './known-members.js';
+import { KnownMembers, requireCurrentMembers } from './known-members.js';
+import { kubernetesBump, needsBump } from './kubernetes-bump.js';
 import type { RecoveredSnapshot } from './recovered-snapshot.js';
 
 /** The snapshot or database to restore. */
@@ -57,8 +62,12 @@ export interface RestoreOptions extends Omit<DirectoryOptions, 'path' | 'isDispo
    * to undo its work, so during the others the caller may end the process at once.
    */
   readonly abortable: <T>(step: (signal: AbortSignal) => Promise<T>) => Promise<T>;
-  /** How the user asks for a revision bump, for the warning that one is missing. */
-  readonly bumpAdvice: string;
+  /**
+   * When the restore chooses a bump itself, if `bumpRevision` is 0. `as-etcd` never does, but warns
+   * of Kubernetes' data. `never` is for a user who has asked for no bump.
+   */
+  readonly bumps: 'always' | 'for-kubernetes' | 'as-etcd' | 'never';
+  readonly decryptionKeys?: (() => Promise<DecryptionKeys>) | undefined;
   readonly onNotice: (text: string) => void;
 }
 
@@ -66,12 +75,9 @@ export interface RestoredData {
   readonly members: readonly RestoredMember[];
   /** The alarms that the restored cluster starts with. */
   readonly alarms: readonly AlarmName[];
-}
-
-/** The new directories, and what the user should know about their members. */
-interface CreatedMembers {
-  readonly members: readonly RestoredMember[];
-  readonly notices: readonly string[];
+  readonly bumpRevision: bigint;
+  /** What the restored data lacks, or why it may be wrong. */
+  readonly shortfalls: readonly Shortfall[];
 }
 
 /**
@@ -82,20 +88,24 @@ interface CreatedMembers {
 export async function restore(
   input: RestoreInput,
   destination: RestoreDestination,
-  options: RestoreOptions,
+  given: RestoreOptions,
 ): Promise<RestoredData> {
   const { path, backup, isDisposable } = input;
+  const target =
+    destination.kind === 'member' ? await withRecordedMembers(input, destination) : undefined;
+  const bumpRevision = await bumpOf(input, target?.member, given);
+  const options = { ...given, bumpRevision };
+  const result = { bumpRevision, shortfalls: shortfallsOf(backup) };
   if (backup !== undefined) await prepareBackup(backup, options);
 
   if (destination.kind === 'snapshot') {
     await destination.write(await snapshotFileOf(path, options));
-    await warnOfMissingBump(path, options);
-    return { members: [], alarms: await warnOfAlarms(path, options) };
+    return { ...result, members: [], alarms: await warnOfAlarms(path, options) };
   }
 
-  const { members, notices } =
+  const members =
     destination.kind === 'member'
-      ? await createMember(input, destination, options)
+      ? await createMember(input, target?.member ?? destination, options)
       : await createAllMembers(input, destination, options);
   if (options.disablesAuth) {
     options.onNotice(
@@ -105,10 +115,35 @@ export async function restore(
   // A disposable snapshot may have been moved, so the checks read the new directory.
   const restored = members[0]?.directory ?? path;
   const alarms = await warnOfAlarms(restored, options);
-  for (const notice of notices) options.onNotice(notice);
-  await warnOfMissingBump(restored, options);
+  if (target?.notice !== undefined) options.onNotice(target.notice);
+  if (options.bumps === 'as-etcd') await warnOfMissingBump(restored, options);
   if (!isDisposable) await warnOfLaterChanges(input, options);
-  return { members, alarms };
+  return { ...result, members, alarms };
+}
+
+async function bumpOf(
+  { path, backup }: RestoreInput,
+  member: MemberTarget | undefined,
+  { bumps, bumpRevision, decryptionKeys }: RestoreOptions,
+): Promise<bigint> {
+  if (bumpRevision > 0n) return bumpRevision;
+  if (bumps !== 'always' && !(bumps === 'for-kubernetes' && (await needsBump(path)))) return 0n;
+  const hasOthers = member?.initialCluster
+    .split(',')
+    .some((at) => !at.startsWith(`${member.name}=`));
+  return kubernetesBump(backup, hasOthers ? member?.peerUrls : undefined, decryptionKeys);
+}
+
+/** These do not stop the restore: no other backup of this state may exist. */
+function shortfallsOf(backup: RecoveredSnapshot | undefined): Shortfall[] {
+  const manifest = backup?.manifest;
+  if (manifest === undefined) return [];
+  const found: Shortfall[] = [];
+  if (manifest.doubt !== undefined)
+    found.push({ kind: 'doubtful-data', text: doubtText(manifest) });
+  const omitted = v2Warning(manifest);
+  if (omitted !== undefined) found.push({ kind: 'left-out', text: omitted });
+  return found;
 }
 
 /**
@@ -128,47 +163,41 @@ async function prepareBackup(
 }
 
 async function createMember(
-  input: RestoreInput,
-  given: OneMember,
+  { path, isDisposable }: RestoreInput,
+  member: MemberTarget,
   options: RestoreOptions,
-): Promise<CreatedMembers> {
-  const { path, isDisposable } = input;
-  const { member, notices } = await withRecordedMembers(input, given);
+): Promise<readonly RestoredMember[]> {
   await options.abortable((signal) =>
     restoreMember(member, { ...options, path, isDisposable, signal }),
   );
-  return { members: [{ name: member.name, directory: member.directory }], notices };
+  return [{ name: member.name, directory: member.directory }];
 }
 
 async function createAllMembers(
   { path, backup }: RestoreInput,
   { parent, initialCluster }: AllMembers,
   options: RestoreOptions,
-): Promise<CreatedMembers> {
-  const members = await options.abortable((signal) =>
+): Promise<readonly RestoredMember[]> {
+  if (initialCluster === undefined) await requireCurrentMembers(backup);
+  return options.abortable((signal) =>
     restoreCluster(parent, initialCluster, { ...options, path, signal }),
   );
-  return { members, notices: initialCluster === undefined ? outdatedMembers(backup) : [] };
 }
 
-/** Applies {@link OneMember.recordedMembers}. */
+/** Applies {@link OneMember.recordedMembers}. The notice is for after the restore. */
 async function withRecordedMembers(
   { path, backup }: RestoreInput,
   member: OneMember,
-): Promise<{ readonly member: MemberTarget; readonly notices: readonly string[] }> {
-  if (member.recordedMembers === 'ignore') return { member, notices: [] };
+): Promise<{ readonly member: MemberTarget; readonly notice?: string | undefined }> {
+  if (member.recordedMembers === 'ignore') return { member };
   const known = await KnownMembers.of(path);
   const recorded = member.recordedMembers === 'adopt' ? known.settingsOf(member.name) : undefined;
   if (recorded === undefined) {
     const warning = known.replacementWarning(member);
-    return { member, notices: warning === undefined ? [] : [`Warning: ${warning}`] };
+    return { member, notice: warning && `Warning: ${warning}` };
   }
-  const notices = outdatedMembers(backup).concat(known.othersNotice(member.name) ?? []);
-  return { member: { ...member, ...recorded }, notices };
-}
-
-function outdatedMembers(backup: RecoveredSnapshot | undefined): string[] {
-  return backup?.hasOtherMembers ? [`Warning: ${outdatedMembersText(backup)}`] : [];
+  await requireCurrentMembers(backup, recorded.peerUrls);
+  return { member: { ...member, ...recorded }, notice: known.othersNotice(member.name, backup) };
 }
 
 async function warnOfAlarms(
@@ -183,7 +212,7 @@ async function warnOfAlarms(
 async function warnOfMissingBump(path: string, options: RestoreOptions): Promise<void> {
   if ((await endsWithBump(nodeFs, path)) || !(await hasKubernetesData(nodeFs, path))) return;
   options.onNotice(
-    `Warning: this is Kubernetes data, and its revision was not bumped, so controllers and kubelets may keep stale caches. For a live cluster, restore with ${options.bumpAdvice}.`,
+    `Warning: this is Kubernetes data, and its revision was not bumped, so controllers and kubelets may keep stale caches. For a live cluster, restore with --bump-revision=1000000000 --mark-compacted.`,
   );
 }
 

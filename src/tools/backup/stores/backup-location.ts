@@ -1,6 +1,7 @@
 import { basename, dirname } from 'node:path';
 import { quoteGo } from '../../../base/go-format.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { requireNoShortfall } from '../../../base/shortfall.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import { backupOf } from '../../stores/file-names.js';
@@ -10,6 +11,7 @@ import { type BackupStore, StoreError } from '../../stores/store.js';
 import type { CatalogOptions } from '../catalog.js';
 import { type Inventory, readInventory } from '../inventory.js';
 import { type Manifest, ManifestError } from '../manifest.js';
+import { unreadDeltas } from '../unpacking/gardener-files.js';
 
 /*
  * Works out what the user means by the location given to `backup restore`, `backup verify` or
@@ -69,7 +71,9 @@ export async function backupTargets(
   if (object !== undefined && (inventory === undefined || (await isReadable(object)))) {
     return [await fileTarget(object, index)];
   }
-  const others = (await store.list()).slice(-SHOWN_FILES).map(({ name }) => quoteGo(name));
+  const files = await store.list();
+  requireNoShortfall(unreadDeltas(store, files), 'nothing was read');
+  const others = files.slice(-SHOWN_FILES).map(({ name }) => quoteGo(name));
   const hint = `to read the snapshot of another tool, name its file; among the files are ${others.join(', ')}`;
   const message = `there are no backups in ${withoutUrlSecrets(location)}`;
   throw new ToolError('failed', message, others.length === 0 ? {} : { hint });

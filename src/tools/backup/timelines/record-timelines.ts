@@ -11,7 +11,8 @@ import {
 } from '../timelines.js';
 import { Ancestry } from './ancestry.js';
 import { finishComparisons } from './continuity.js';
-import { findReset, judgeStart, type Reset } from './reset.js';
+import { type EmptyEnd, findEmptyEnd } from './empty-end.js';
+import { judgeStart } from './reset.js';
 import type { StoreReading } from './stored-rows.js';
 
 /*
@@ -31,14 +32,14 @@ interface RecordOptions extends StoreReading {
 /**
  * Records where timelines begin, and from where they have branched.
  * @param listed the store as its manifests describe it
- * @returns the store with all that was found, also if that could not be written, and the reset with
- *   which the latest timeline began, unless it is accepted
+ * @returns the store with all that was found, also if that could not be written, and why its newest
+ *   state lacks the data, unless that is accepted
  * @throws StoreError if the acceptance cannot be recorded
  */
 export async function recordTimelines(
   listed: Inventory,
   options: RecordOptions,
-): Promise<{ readonly inventory: Inventory; readonly reset: Reset | undefined }> {
+): Promise<{ readonly inventory: Inventory; readonly reset: EmptyEnd | undefined }> {
   const { store, acceptsReset, all, onNotice } = options;
   const tryAmending = (name: string, fields: Partial<Manifest>): Promise<void> =>
     amendManifest(store, name, fields).catch((error: unknown) => {
@@ -51,20 +52,24 @@ export async function recordTimelines(
   const { timelines } = inventory;
 
   const ancestry = new Ancestry(timelines, options);
-  const reset = await findReset(ancestry);
+  const reset = await findEmptyEnd(ancestry);
   const starts = new Map<string, Partial<Manifest>>();
   for (const timeline of all ? timelines : timelines.slice(-1)) {
-    const fields =
-      timeline === reset?.emptied ? undefined : await newFields(inventory, ancestry, timeline);
+    const beganEmpty =
+      timeline.number === reset?.timeline && timeline.number !== reset.dataTimeline;
+    const fields = beganEmpty ? undefined : await newFields(inventory, ancestry, timeline);
     if (fields !== undefined) starts.set(firstBackupOf(timeline), fields);
   }
   for (const [name, fields] of starts) await tryAmending(name, fields);
   if (acceptsReset && reset === undefined) onNotice?.('there is no reset to accept');
   if (acceptsReset && reset !== undefined) {
-    const accepted = { begun_by: 'accepted-reset' } as const;
-    await amendManifest(store, firstBackupOf(reset.emptied), accepted);
-    starts.set(firstBackupOf(reset.emptied), accepted);
-    onNotice?.(`accepted that timeline ${reset.emptied.number} began with an empty cluster`);
+    for (const [name, accepted] of reset.acceptance) {
+      await amendManifest(store, name, accepted);
+      starts.set(name, { ...starts.get(name), ...accepted });
+    }
+    const what =
+      reset.timeline === reset.dataTimeline ? 'was emptied' : 'began with an empty cluster';
+    onNotice?.(`accepted that timeline ${reset.timeline} ${what}`);
   }
   return {
     inventory: withManifestFields(inventory, starts),

@@ -1,10 +1,5 @@
-import { counted } from '../../../base/counted.js';
-import { isoText } from '../../../base/period.js';
-import type { RestoreWords } from '../../../base/recovery-target.js';
-import { shellWord } from '../../../base/shell-word.js';
-import { ToolError } from '../../../base/tool-error.js';
 import type { Manifest } from '../manifest.js';
-import { type Chain, furthestOf, lastMillis } from '../segments/chain.js';
+import { type Chain, lastMillis } from '../segments/chain.js';
 import { earlierTimelines, restorableChains, type StoreTimeline } from '../timelines.js';
 import type { Ancestry } from './ancestry.js';
 import { countSharedRows, readChild } from './shared-history.js';
@@ -12,8 +7,7 @@ import { readProblem } from './stored-rows.js';
 
 /*
  * A timeline begins with a restore, or with a *reset*: the cluster has started again with an empty
- * data directory. Its backups are valid, but nobody who asks for "the latest state" wants them. So
- * a reset is an alarm until the cluster is restored, or the operator accepts it.
+ * data directory. `empty-end.ts` says what follows from that.
  */
 
 /**
@@ -101,48 +95,6 @@ export async function judgeStart(
   } catch (error) {
     return { isReset: true, problem: readProblem(error) };
   }
-}
-
-/** Says what has happened, in one sentence. */
-export function resetText({ emptied, before, problem }: Reset): string {
-  const { startedAt, keys } = (emptied.chains[0] as Chain).manifest;
-  const what =
-    problem === undefined
-      ? 'the cluster has come back empty'
-      : `the cluster may have come back empty (${problem})`;
-  return `${what}: timeline ${emptied.number} began at ${startedAt} with ${counted(keys, 'key')}, and the earlier data is on timeline ${before.number}`;
-}
-
-/** Returns the commands that restore either state, and the one that accepts the reset. */
-export function resetAdvice(
-  { emptied, before }: Reset,
-  location: string,
-  { command, keyFlags }: RestoreWords,
-): string {
-  const line = (words: readonly string[]): string => words.map(shellWord).join(' ');
-  const verify = ['etcdkit', 'backup', 'verify', location, ...keyFlags];
-  const choice = (what: string, { number, chains }: StoreTimeline): string => {
-    const last = furthestOf(chains) as Chain;
-    const state = `revision ${last.end.revision}, ${isoText(lastMillis(last))}`;
-    return `to restore ${what} (${state}):\n  ${line(command)} --timeline=${number}`;
-  };
-  return [
-    choice('the earlier data', before),
-    choice('the latest state', emptied),
-    `if the cluster was emptied on purpose:\n  ${line(verify)} --accept-reset`,
-  ].join('\n');
-}
-
-/** @throws ToolError if the latest state of a store is that of a cluster that came back empty */
-export async function requireNoReset(
-  ancestry: Ancestry,
-  location: string,
-  words: RestoreWords,
-): Promise<void> {
-  const reset = await findReset(ancestry);
-  if (reset === undefined) return;
-  const hint = resetAdvice(reset, location, words);
-  throw new ToolError('failed', resetText(reset), { hint });
 }
 
 /** A restore starts the Raft log again, so the log may be too short to have made all revisions. */

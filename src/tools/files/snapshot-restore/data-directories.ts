@@ -38,6 +38,7 @@ export interface DirectoryOptions
       | 'logger'
       | 'format'
       | 'skipsHashCheck'
+      | 'keepsEtcdMessages'
       | 'bumpRevision'
       | 'disablesAuth'
       | 'initialMemoryMapBytes'

@@ -19,6 +19,7 @@ import type { ImportRecord } from '../../../storage/import-record.js';
 import { withImportRecord } from '../../../storage/mvcc/imported-rows.js';
 import { DatabaseRowError } from '../../../storage/offline/row-error.js';
 import {
+  endsWithPage,
   hasTrailingHash,
   SnapshotChecksumError,
   verifyTrailingHash,
@@ -79,6 +80,8 @@ export interface SnapshotRestoreOptions {
   readonly format: RestoreFormat;
   /** Whether to ignore a missing or wrong hash at the end of the file. */
   readonly skipsHashCheck: boolean;
+  /** Whether a file of a wrong size gets etcd's message, which does not call it damaged. */
+  readonly keepsEtcdMessages?: boolean | undefined;
   /** What has confirmed the rows of a file in etcd's format. Default: nothing. */
   readonly importRecord?: ImportRecord | undefined;
   /**
@@ -147,11 +150,7 @@ async function restoreFrom(
 ): Promise<void> {
   const { fs, clock, dataDirectory, walDirectory, takeDirectory, format, cluster } = options;
   const size = await source.size();
-  if (!hasTrailingHash(size) && !options.skipsHashCheck) {
-    const message = 'snapshot missing hash but --skip-hash-check=false';
-    const hint = "a copy of a member's db has no hash: restore it with --skip-hash-check";
-    throw new RestoreError(message, undefined, hint);
-  }
+  if (!hasTrailingHash(size) && !options.skipsHashCheck) throw missingHash(size, options);
   const target = await RestoreTarget.prepare(fs, dataDirectory, walDirectory, takeDirectory);
   const path = join(target.snapDirectory, DATABASE_NAMES[format]);
   try {
@@ -167,6 +166,20 @@ async function restoreFrom(
     const isCopy = !isLmdb && format === 'etcd';
     throw restoreError(isCopy ? damageOfOriginal(error, options.path) : error, path);
   }
+}
+
+/** Only a file that never had a hash may be restored without it. Any other has gained or lost bytes. */
+function missingHash(size: number, { keepsEtcdMessages }: SnapshotRestoreOptions): RestoreError {
+  const message = 'snapshot missing hash but --skip-hash-check=false';
+  if (endsWithPage(size)) {
+    const hint = "a copy of a member's db has no hash: restore it with --skip-hash-check";
+    return new RestoreError(message, undefined, hint);
+  }
+  const damage = `the file is damaged: its size, ${size} bytes, is that of neither a snapshot nor a database`;
+  const hint = 'copy it again, as a binary file, or restore another one';
+  return keepsEtcdMessages
+    ? new RestoreError(message, undefined, `${damage}; ${hint}`)
+    : new RestoreError(damage, undefined, hint);
 }
 
 /** A snapshot is checked in its copy, which is gone when the user reads of its damage. */
