@@ -1,5 +1,4 @@
-import { formatGoMillis, quoteGo } from './go-format.js';
-import { ToolError } from './tool-error.js';
+import { formatGoMillis } from './go-format.js';
 
 /*
  * Periods and lengths of time, as retention and the reports of backups use them.
@@ -9,22 +8,6 @@ export const MINUTE = 60 * 1000;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
 export const WEEK = 7 * DAY;
-
-/** Months and years have their greatest length, so a period is never shorter than by the calendar. */
-const MONTH = 31 * DAY;
-const YEAR = 366 * DAY;
-
-export const UNIT_MILLIS: Readonly<Record<string, number>> = {
-  s: 1000,
-  m: MINUTE,
-  min: MINUTE,
-  h: HOUR,
-  d: DAY,
-  w: WEEK,
-  M: MONTH,
-  mo: MONTH,
-  y: YEAR,
-};
 
 /** The time between two moments, both in milliseconds since the Unix epoch. */
 export interface Period {
@@ -54,22 +37,7 @@ export function totalMillis(periods: readonly Period[]): number {
 }
 
 /**
- * Parses a length of time such as `14d` or `1h30m`.
- * @throws ToolError, also for 0
- */
-export function parseLength(text: string, flag: string): number {
-  let millis = 0;
-  const isValid = /^(\d{1,9}(min|mo|[smhdwMy])){1,5}$/.test(text);
-  for (const [, count, unit = ''] of isValid ? text.matchAll(/(\d+)(\D+)/g) : []) {
-    millis += Number(count) * (UNIT_MILLIS[unit] ?? 0);
-  }
-  if (millis > 0) return millis;
-  const message = `invalid ${flag} ${quoteGo(text)}: it must be a duration such as 14d, with the units s, min, h, d, w, mo and y`;
-  throw new ToolError('invalid-argument', message);
-}
-
-/**
- * Formats a length of time, such as `1d2h`, rounded down to a second. {@link parseLength} reads it.
+ * Formats a length of time, such as `1d2h`, rounded down to a second. `duration.ts` reads it.
  */
 export function lengthText(millis: number): string {
   const days = Math.floor(millis / DAY);

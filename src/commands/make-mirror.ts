@@ -53,8 +53,8 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
   static override usage = 'make-mirror [options] <destination>';
   static override examples = [
     '<%= config.bin %> make-mirror 10.0.0.9:2379 --prefix /app/',
-    '# An exact copy that can be interrupted\n<%= config.bin %> make-mirror 10.0.0.9:2379 --prefix /app/ --checkpoint /mirrors/app --with-leases --delete-extra',
-    '# List the keys that differ\n<%= config.bin %> make-mirror 10.0.0.9:2379 --prefix /app/ --with-leases --verify',
+    '# An exact copy that can be interrupted\n<%= config.bin %> make-mirror 10.0.0.9:2379 --prefix /app/ --checkpoint /mirrors/app --delete-extra',
+    '# List the keys that differ\n<%= config.bin %> make-mirror 10.0.0.9:2379 --prefix /app/ --verify',
   ];
   static override flags = FLAGS;
 
@@ -70,9 +70,10 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
     const prefixes = prefixesOf(flags);
     const isJson = this.requireFormat() === 'json';
     const output = { terminal: this.terminal, isJson, write: (text: string) => this.write(text) };
+    const dropsLeases = input.given.has('with-leases') && !flags['with-leases'];
     let isEqual = true;
     await this.#connected(endpoint, flags, async (clients) => {
-      isEqual = await runTrackedMirror({ ...clients, ...prefixes, ...output, flags });
+      isEqual = await runTrackedMirror({ ...clients, ...prefixes, ...output, flags, dropsLeases });
     }).catch((error: unknown) => {
       throw flags.verify ? diffTrouble(error) : error;
     });

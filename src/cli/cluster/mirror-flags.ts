@@ -11,7 +11,9 @@ export const TRACKING_FLAGS = {
     "key in the destination that records the mirror's progress, so that it can resume",
     { mayBeEmpty: false },
   ),
-  'with-leases': boolFlag('copy the leases of the keys, and renew them while the source has them'),
+  'with-leases': boolFlag(
+    'copy the leases of the keys, and renew them while the source has them (default: with --checkpoint, --delete-extra, --once or --verify)',
+  ),
   'delete-extra': boolFlag('delete keys under the prefix that only the destination has'),
   once: boolFlag('exit when the destination has caught up'),
   verify: boolFlag('only list the keys that differ; with --once, do so after copying'),

@@ -11,7 +11,7 @@ import {
   ResumableMirror,
 } from '../../tools/cluster/mirror/resumable-mirror.js';
 import { Side } from '../../tools/cluster/mirror/side.js';
-import { refuseLoop, type Sides } from '../../tools/cluster/mirror/sides.js';
+import { canCopyLeases, refuseLoop, type Sides } from '../../tools/cluster/mirror/sides.js';
 import {
   type ComparedRevisions,
   comparableRevisions,
@@ -49,6 +49,8 @@ export interface TrackedMirrorOptions extends MirrorClients {
   readonly prefix: Buffer;
   readonly destinationPrefix: Buffer;
   readonly flags: TrackingFlags & { readonly 'max-txn-ops': bigint };
+  /** Whether the user has given `--with-leases=false`. */
+  readonly dropsLeases: boolean;
   readonly terminal: Terminal;
   readonly isJson: boolean;
   readonly write: (text: string) => Promise<void>;
@@ -61,11 +63,20 @@ export interface TrackedMirrorOptions extends MirrorClients {
 export async function runTrackedMirror(options: TrackedMirrorOptions): Promise<boolean> {
   const { flags } = options;
   const end = new AbortController();
-  const sides = sidesOf(options, end.signal);
+  let sides = sidesOf(options, end.signal);
   try {
     await refuseLoop(sides);
     if (flags.verify && !flags.once) {
       return await verify(sides, await comparableRevisions(sides), options);
+    }
+    if (sides.withLeases && !(await canCopyLeases(sides))) {
+      if (flags['with-leases']) {
+        throw new MirrorError(
+          'the source and the destination are the same cluster',
+          'with --with-leases, the mirror would keep the leases of the source alive for ever',
+        );
+      }
+      sides = { ...sides, withLeases: false };
     }
     const source = await copy(sides, options, (error) => end.abort(error));
     if (!flags.verify) return true;
@@ -92,7 +103,7 @@ function sidesOf(options: TrackedMirrorOptions, signal: AbortSignal): Sides {
     destination: new Side('destination', options.destination, shared),
     keys: new KeyMap(options.prefix, options.destinationPrefix),
     checkpointKey: flags.checkpoint === '' ? undefined : argumentBytes(flags.checkpoint),
-    withLeases: flags['with-leases'],
+    withLeases: !options.dropsLeases,
     random: nodeRandom,
   };
 }
@@ -100,11 +111,12 @@ function sidesOf(options: TrackedMirrorOptions, signal: AbortSignal): Sides {
 /** Returns the revision of the source that the destination has reached. */
 async function copy(
   sides: Sides,
-  { flags, terminal, isJson, write }: TrackedMirrorOptions,
+  { flags, dropsLeases, terminal, isJson, write }: TrackedMirrorOptions,
   abort: (error: unknown) => void,
 ): Promise<number> {
   const mirror = await ResumableMirror.open(sides, {
     deletesExtra: flags['delete-extra'],
+    dropsLeases,
     isOnce: flags.once,
     maxTxnOps: Number(flags['max-txn-ops']),
     abort,
@@ -133,9 +145,9 @@ function progressJson({ revision, isComparing, written, deleted }: MirrorProgres
 async function verify(
   sides: Sides,
   revisions: ComparedRevisions,
-  { terminal, isJson, write }: TrackedMirrorOptions,
+  { isJson, write }: TrackedMirrorOptions,
 ): Promise<boolean> {
-  const { counts, leased } = await verifyMirror(sides, revisions, (kind, key) => {
+  const { counts } = await verifyMirror(sides, revisions, (kind, key) => {
     if (isJson) return write(`${JSON.stringify({ kind, key: key.toString('base64') })}\n`);
     const [sign, text] = MISMATCH_TEXTS[kind];
     return write(`${sign} ${quoteGo(key)} ${text}\n`);
@@ -151,9 +163,6 @@ async function verify(
       ? `${JSON.stringify({ summary })}\n`
       : `compared with revision ${revisions.source} of the source: ${equal} equal, ${missing} missing, ${extra} extra, ${value + lease} different\n`,
   );
-  if (leased > 0 && !sides.withLeases) {
-    terminal.error(`keys whose lease was not compared: ${leased} (see --with-leases)\n`);
-  }
   return missing + extra + value + lease === 0;
 }
 

@@ -16,6 +16,7 @@ import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { eventText } from '../../cli/backup/run-report.js';
 import { chooseSource } from '../../cli/backup/source-choice.js';
 import { QUIET_FLAG } from '../../cli/backup/store-arguments.js';
+import { V2_FLAG } from '../../cli/backup/v2-flag.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
@@ -52,6 +53,7 @@ const FLAGS = {
   ...INCLUDE_FLAGS,
   ...COMPRESSION_FLAG,
   ...KEEP_FLAGS,
+  ...V2_FLAG,
   ...QUIET_FLAG,
   ...METRICS_FLAG,
   ...ENCRYPTION_FLAGS,
@@ -98,6 +100,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
         destination: destinationOf(flags, context, this.terminal),
         compression: compressionOf(flags.compression),
         retention,
+        withoutV2Keys: flags['without-v2-keys'],
         metricsFile: flags['metrics-file'],
         environment: this.terminal.environment,
         connect: () => {

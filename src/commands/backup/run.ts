@@ -20,6 +20,7 @@ import { backupPrinter, retryText } from '../../cli/backup/run-report.js';
 import { SnapshotInput } from '../../cli/backup/snapshot-input.js';
 import { chooseSource } from '../../cli/backup/source-choice.js';
 import { QUIET_FLAG } from '../../cli/backup/store-arguments.js';
+import { V2_FLAG } from '../../cli/backup/v2-flag.js';
 import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { momentOf, timeFlag } from '../../cli/frame/args/time-flags.js';
@@ -67,6 +68,7 @@ const FLAGS = {
     '',
     'mark the backup, so that it stays until backup prune names this tag; can be repeated',
   ),
+  ...V2_FLAG,
   ...QUIET_FLAG,
   ...METRICS_FLAG,
   ...ENCRYPTION_FLAGS,
@@ -124,6 +126,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       compression: compressionOf(flags.compression),
       retention: isProtected ? undefined : retention,
       tags,
+      withoutV2Keys: flags['without-v2-keys'],
       metricsFile: flags['metrics-file'],
       environment: terminal.environment,
       abortable: undoneBySignals,

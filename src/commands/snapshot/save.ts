@@ -2,6 +2,7 @@ import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { isStandardOutput } from '../../base/platform/files/places.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { withSnapshotHint } from '../../cli/cluster/snapshot-refusal.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
@@ -16,6 +17,7 @@ import type { Client } from '../../client/client.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { SnapshotResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { doubtOf } from '../../protocol/proto/status-errors.js';
+import { requireLocalPath } from '../../tools/files/remote-spelling.js';
 import {
   type DownloadedSnapshot,
   downloadSnapshot,
@@ -49,16 +51,24 @@ export default class SnapshotSave extends ClientCommand {
 
   protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const path = singleArgument(positionals, 'snapshot save expects one argument <filename>');
-    await this.withSession(async (session) => {
+    const isEtcdctl = this.invocation.program !== 'etcdkit';
+    if (!isEtcdctl) await requireLocalPath(path);
+    const doubt = await this.withSession(async (session) => {
       try {
-        await this.#save(session, path);
+        const client = await this.#save(session, path);
+        return await doubtOfMember(session, client);
       } catch (error) {
         throw interrupted(error);
       }
     });
+    if (doubt === undefined) return;
+    const text = `the snapshot is doubtful, and may have wrong data: ${doubt}`;
+    // etcdctl saves a damaged member and exits with 0, which its scripts rely on.
+    if (isEtcdctl) this.terminal.error(`Warning: ${text}\n`);
+    else requireNoShortfall([{ kind: 'doubtful-data', text }]);
   }
 
-  async #save(session: Session, path: string): Promise<void> {
+  async #save(session: Session, path: string): Promise<Client> {
     const { endpoints } = session;
     if (endpoints.length !== 1) {
       throw new SnapshotSaveError(
@@ -72,7 +82,7 @@ export default class SnapshotSave extends ClientCommand {
       const stdout = streamDestination((chunk) => this.write(chunk));
       const version = await this.#fetch(session, client, stdout);
       this.terminal.error(savedText('standard output', version));
-      return;
+      return client;
     }
     const file = await SnapshotFile.create(nodeFs, path, {
       onWarning: (warning) => this.terminal.error(`Warning: ${warning}\n`),
@@ -88,6 +98,7 @@ export default class SnapshotSave extends ClientCommand {
     }
     logger.info('saved', { path });
     this.terminal.out(savedText(path, version));
+    return client;
   }
 
   /**
@@ -118,19 +129,7 @@ export default class SnapshotSave extends ClientCommand {
       took: formatGoMillis(nodeClock.monotonicMillis() - started),
       'etcd-version': version,
     });
-    await this.#warnOfDoubt(session, client);
     return version;
-  }
-
-  /** etcdctl saves a damaged member too, so neither a fault nor a refused status fails the command. */
-  async #warnOfDoubt(session: Session, client: Client): Promise<void> {
-    const doubt = await client.maintenance
-      .status({ ...session.deadline(), expected: 'any' })
-      .then(doubtOf, (error: unknown) => {
-        if (!(error instanceof RpcError)) throw error;
-      });
-    if (doubt === undefined) return;
-    this.terminal.error(`Warning: the snapshot is doubtful, and may have wrong data: ${doubt}\n`);
   }
 
   /** Downloads the snapshot while showing a progress bar. */
@@ -166,6 +165,16 @@ export default class SnapshotSave extends ClientCommand {
 
   #logger(): ToolLogger {
     return new ToolLogger(this.terminal, 'info', undefined, 'snapshot/save.ts');
+  }
+}
+
+/** The snapshot is saved by now, so a refused status does not fail the command. */
+async function doubtOfMember(session: Session, client: Client): Promise<string | undefined> {
+  try {
+    return doubtOf(await client.maintenance.status({ ...session.deadline(), expected: 'any' }));
+  } catch (error) {
+    if (error instanceof RpcError) return undefined;
+    throw error;
   }
 }
 

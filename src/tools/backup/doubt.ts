@@ -1,4 +1,4 @@
-import { ToolError } from '../../base/tool-error.js';
+import type { Shortfall } from '../../base/shortfall.js';
 import type { Manifest } from './manifest.js';
 
 /*
@@ -20,13 +20,13 @@ export function doubtText({ name, doubt }: Pick<Manifest, 'name' | 'doubt'>): st
   return `the backup ${name} is doubtful, and may have wrong data: ${doubt}`;
 }
 
-/** Returns the error with which the maker of a doubtful backup ends, after it has stored that. */
-export function doubtFailure(
+/** Returns the shortfall with which the maker of a doubtful backup ends, after it has stored that. */
+export function doubtShortfalls(
   backup: Pick<Manifest, 'name' | 'doubt' | 'imported'>,
-): ToolError | undefined {
-  if (backup.doubt === undefined) return undefined;
+): Shortfall[] {
+  if (backup.doubt === undefined) return [];
   const hint = backup.imported
     ? undefined
     : 'add a sound member to --endpoints, and run "etcdkit doctor" for the repair';
-  return new ToolError('failed', doubtText(backup), { hint });
+  return [{ kind: 'doubtful-data', text: doubtText(backup), hint }];
 }

@@ -42,8 +42,3 @@ export async function requireLocalPath(
   const local = `For the local path with this name, write ${shellWord(`./${shown}`)}`;
   throw new ToolError('invalid-argument', message, { hint: `${advice}\n${local}` });
 }
-
-export async function checkLocalPath(path: string, advice: string): Promise<string | undefined> {
-  await requireLocalPath(path, advice);
-  return undefined;
-}

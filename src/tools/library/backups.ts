@@ -24,6 +24,8 @@ export interface BackupOptions extends OperationOptions, Pick<BackupAccess, 'onN
   readonly recipients?: readonly string[] | undefined;
   /** Encrypts the backup with this passphrase instead. */
   readonly passphrase?: string | undefined;
+  /** Accepts that the cluster has keys of the v2 API, which no snapshot includes. */
+  readonly withoutV2Keys?: boolean | undefined;
 }
 
 export interface Backup {
@@ -37,8 +39,8 @@ export interface Backup {
 /**
  * Makes a backup of a cluster. The snapshot comes from the first endpoint that is up to date. If
  * the endpoints belong to several clusters, the cluster that most of them serve is backed up. A
- * failure leaves no file behind, unless all members that answer are known to be damaged: the backup
- * is then stored as doubtful, and the call fails.
+ * failure leaves no file behind, except for a ShortfallError: the backup is then stored, but is
+ * doubtful or lacks the cluster's v2 keys.
  * @param to a directory, or an `s3://`, `az://` or `gs://` URL
  * @throws ToolError, RpcError
  */
@@ -101,6 +103,7 @@ export async function makeBackup(
       origin: { open: source, close },
       destination: { location: to, readKeys: () => encryptionKeys(nodeFs, given), onWarning },
       compression,
+      withoutV2Keys: options.withoutV2Keys,
       retention: undefined,
       metricsFile: '',
       environment: nodeEnvironment,

@@ -1,14 +1,15 @@
 import { errorMessage } from '../../../base/errors.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { runOnSchedule, type ScheduledWork } from '../../../base/platform/time/schedule.js';
+import { requireNoShortfall } from '../../../base/shortfall.js';
 import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
-import { openStore } from '../../stores/open-store.js';
+import { openStoreForWriting } from '../../stores/open-store.js';
 import type { BackupStore } from '../../stores/store.js';
 import { backupError } from '../backup-error.js';
-import { doubtFailure } from '../doubt.js';
-import { type Manifest, v2Warning } from '../manifest.js';
+import type { Manifest } from '../manifest.js';
 import { recordOutcome } from '../metrics/outcome-recorder.js';
 import { checkedSnapshot, packed } from '../snapshot-stream.js';
+import { type AcceptedShortfalls, backupShortfalls } from './backup-shortfalls.js';
 import { type Destination, type DestinationOptions, openDestination } from './destination.js';
 import { type BackupEvent, type BackupJob, type BackupResult, makeBackup } from './make-backup.js';
 import { checkSnapshotFile } from './snapshot-import.js';
@@ -32,7 +33,7 @@ export interface Origin {
   close(): void | Promise<void>;
 }
 
-interface Transfer extends Pick<BackupJob, 'compression'> {
+interface Transfer extends Pick<BackupJob, 'compression'>, AcceptedShortfalls {
   readonly destination: DestinationOptions;
   /** Runs the making of one backup, and gives it a listener for the bytes that have arrived. */
   readonly withProgress: <T>(work: (report: BackupJob['onProgress']) => Promise<T>) => Promise<T>;
@@ -55,15 +56,17 @@ type OpenRun = BackupRequest & Destination;
 
 /**
  * Makes one backup, and returns it with the location of its file.
- * @throws also if the backup is stored, but is doubtful or a later step has failed
+ * @throws also if the backup is stored: ShortfallError, or the error of a later step
  */
 export async function backUp(options: BackupRequest): Promise<Manifest & { location: string }> {
   const run = await open(options);
   return run.abortable(async (signal) => {
     const { manifest, laterFailures } = await backUpFromOrigin(run, signal);
-    const [first, ...others] = laterFailures;
-    for (const error of others) run.onProblem(errorMessage(error));
-    if (first !== undefined) throw first;
+    const shortfalls = backupShortfalls(manifest, run);
+    const thrown = shortfalls.length === 0 ? laterFailures.slice(0, 1) : [];
+    for (const error of laterFailures.slice(thrown.length)) run.onProblem(errorMessage(error));
+    requireNoShortfall(shortfalls);
+    if (thrown.length > 0) throw thrown[0];
     return { ...manifest, location: run.store.locate(manifest.file.name) };
   });
 }
@@ -76,8 +79,9 @@ export async function backUpOnSchedule(
   const run = await open(options);
   const backUpAt = async (due: number, signal: AbortSignal): Promise<void> => {
     // Reopen the store to reload the bucket's credentials, because their file may have changed.
-    const store = await recordingFailure(run, openStore(run.destination.location));
-    const { laterFailures } = await backUpFromOrigin({ ...run, store }, signal, due);
+    const store = await recordingFailure(run, openStoreForWriting(run.destination.location));
+    const { manifest, laterFailures } = await backUpFromOrigin({ ...run, store }, signal, due);
+    for (const { text } of backupShortfalls(manifest, run)) run.onProblem(text);
     for (const error of laterFailures.map(backupError)) {
       run.onProblem(`the backup was saved, but a later step failed: ${errorMessage(error)}`);
     }
@@ -100,31 +104,25 @@ export async function backUpOnSchedule(
 export async function streamBackup(
   openMember: () => Promise<SnapshotSource>,
   write: (chunk: Uint8Array) => Promise<void>,
-  { destination, compression, withProgress }: Transfer,
+  transfer: Transfer,
 ): Promise<void> {
+  const { destination, compression, withProgress } = transfer;
   const keys = await destination.readKeys();
   const source = await openMember();
-  const omitted = v2Warning({ omits_v2_keys: source.hasV2Keys || undefined });
-  if (omitted !== undefined) destination.onWarning(omitted);
   if (source.warning !== undefined) destination.onWarning(source.warning);
   await withProgress(async (report) => {
     const chunks = packed(checkedSnapshot(source, report), keys, compression);
     for await (const chunk of chunks) await write(chunk);
   });
-  const doubt = doubtFailure({ name: 'on standard output', doubt: source.doubt });
-  if (doubt !== undefined) throw doubt;
+  const facts = { doubt: source.doubt, omits_v2_keys: source.hasV2Keys || undefined };
+  requireNoShortfall(backupShortfalls({ name: 'on standard output', ...facts }, transfer));
 }
 
 async function open(run: BackupRequest): Promise<OpenRun> {
   return { ...run, ...(await recordingFailure(run, openDestination(run.destination))) };
 }
 
-/** If the backup is doubtful, that is the first of its later failures. */
-async function backUpFromOrigin(
-  run: OpenRun,
-  signal: AbortSignal,
-  due?: number,
-): Promise<BackupResult> {
+function backUpFromOrigin(run: OpenRun, signal: AbortSignal, due?: number): Promise<BackupResult> {
   const job: BackupJob = {
     ...run,
     due,
@@ -139,11 +137,9 @@ async function backUpFromOrigin(
     onEvent: (event) => run.onEvent(event, run.store),
     record: (outcome) => recordOutcome(run.metricsFile, 'backup', outcome),
   };
-  const made = await run
+  return run
     .withProgress((onProgress) => makeBackup({ ...job, onProgress }))
     .finally(() => run.origin.close());
-  const doubt = doubtFailure(made.manifest);
-  return doubt === undefined ? made : { ...made, laterFailures: [doubt, ...made.laterFailures] };
 }
 
 /** Waits for a step without which there is no backup, so that the metrics show its failure too. */

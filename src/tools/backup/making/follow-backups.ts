@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { errorMessage } from '../../../base/errors.js';
 import { pause } from '../../../base/platform/time/pause.js';
+import { requireNoShortfall, type Shortfall } from '../../../base/shortfall.js';
 import type { ToolError } from '../../../base/tool-error.js';
 import { StoreError } from '../../stores/store.js';
-import { doubtFailure } from '../doubt.js';
 import type { Manifest } from '../manifest.js';
 import { backupOutcome } from '../metrics/backup-metrics.js';
 import type { OutcomeRecorder } from '../metrics/outcome-recorder.js';
@@ -11,6 +11,7 @@ import type { Pruned } from '../retention/prune.js';
 import { NO_WINDOW_WARNING } from '../retention/retention.js';
 import { Follower } from '../segments/follower.js';
 import type { FollowerOptions } from '../segments/follower-options.js';
+import { type AcceptedShortfalls, backupShortfalls } from './backup-shortfalls.js';
 import { applyRetention, type BackupEvent, type BackupJob, makeBackup } from './make-backup.js';
 import { encryptionWarning } from './run-backup.js';
 
@@ -39,7 +40,8 @@ export interface FollowJob
       | 'onResumed'
       | 'onExtending'
     >,
-    Pick<BackupJob, 'compression' | 'retention' | 'environment' | 'inclusion'> {
+    Pick<BackupJob, 'compression' | 'retention' | 'environment' | 'inclusion'>,
+    AcceptedShortfalls {
   /** Connects to a member for one full backup. */
   readonly connect: () => Pick<BackupJob, 'source'> & { close(): void };
   readonly metrics: OutcomeRecorder;
@@ -48,8 +50,8 @@ export interface FollowJob
 /**
  * Stores all changes of a cluster until the signal is aborted, with full backups, retention and
  * metrics. Returns at most {@link STOP_MILLIS} after the signal, even if requests are still open.
- * @throws the errors of {@link Follower.run}; ToolError if, in the end, included files are not
- *   stored or the backup is doubtful
+ * @throws the errors of {@link Follower.run}; ShortfallError if the store may lack something from
+ *   before the signal, or the backup is doubtful; ToolError if included files are not stored
  */
 export async function followBackups(job: FollowJob): Promise<void> {
   const { store, keys, retention, metrics, clock } = job;
@@ -87,12 +89,12 @@ export async function followBackups(job: FollowJob): Promise<void> {
   /** Set while included files are not stored. The changes are stored all the same. */
   let filesFailure: ToolError | undefined;
   let areFilesCheckedAfterSignal = false;
-  /** Set while the backup is doubtful. Its changes are stored all the same. */
-  let doubt: ToolError | undefined;
-  const noteDoubt = (manifest: Manifest): void => {
-    const failure = doubtFailure(manifest);
-    if (failure !== undefined && failure.message !== doubt?.message) report(failure);
-    doubt = failure;
+  /** Those of the latest full backup. Its changes are stored all the same. */
+  let shortfalls: readonly Shortfall[] = [];
+  const noteShortfalls = (manifest: Manifest): void => {
+    const known = shortfalls.map(({ text }) => text);
+    shortfalls = backupShortfalls(manifest, job);
+    for (const { text } of shortfalls) if (!known.includes(text)) report(text);
   };
   const follower = new Follower({
     ...job,
@@ -123,7 +125,7 @@ export async function followBackups(job: FollowJob): Promise<void> {
       recorded = manifest.name;
       filesFailure = files?.failure;
       laterFailures.forEach(report);
-      noteDoubt(manifest);
+      noteShortfalls(manifest);
       prune(manifest);
       return manifest;
     },
@@ -137,10 +139,11 @@ export async function followBackups(job: FollowJob): Promise<void> {
       if (manifest.name !== recorded) metrics.record('backup', backupOutcome(manifest));
       recorded = manifest.name;
     },
-    onExtending: noteDoubt,
+    onExtending: noteShortfalls,
     onRestorable: (period) => metrics.setRestorable(period),
     onOutcome(isUpToDate) {
-      const isSuccess = isUpToDate && filesFailure === undefined && doubt === undefined;
+      const isDoubtful = shortfalls.some(({ kind }) => kind === 'doubtful-data');
+      const isSuccess = isUpToDate && filesFailure === undefined && !isDoubtful;
       const times = { endedAt: clock.wallMillis(), durationMillis: undefined };
       metrics.record('follow', { ...times, isSuccess, bytes: undefined });
     },
@@ -156,23 +159,16 @@ export async function followBackups(job: FollowJob): Promise<void> {
     if (lost !== undefined) job.onEvent({ kind: 'problem', problem: lost });
     throw error;
   });
-  const lost = follower.unstoredText;
-  if (hasEnded) {
-    warn(lost && `${lost}, because the last of them has not arrived whole`);
-    if (filesFailure !== undefined) throw filesFailure;
-    if (doubt !== undefined) throw doubt;
-    return;
-  }
   const late = `${STOP_MILLIS / 1000} s after the signal`;
-  if (lost !== undefined)
+  const lost = follower.unstoredText;
+  if (!hasEnded && lost !== undefined)
     throw new StoreError(`${lost}: the store has not taken them ${late}`, undefined);
   if (filesFailure !== undefined) throw filesFailure;
-  if (doubt !== undefined) throw doubt;
-  if (job.inclusion !== undefined && !areFilesCheckedAfterSignal) {
+  requireNoShortfall([...shortfalls, ...follower.shortfalls]);
+  if (!hasEnded && job.inclusion !== undefined && !areFilesCheckedAfterSignal) {
     const message = `the latest included files may not be stored: a request was still open ${late}`;
     throw new StoreError(message, undefined);
   }
-  warn(`stopped ${late} while a request was open; all changes that were received are stored`);
 }
 
 /** Returns a function that reports a warning, unless the same one was reported recently. */

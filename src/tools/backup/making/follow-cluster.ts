@@ -26,7 +26,7 @@ interface Connections {
 
 type Settings = 'compression' | 'retention' | 'environment' | 'intervalMillis' | 'giveUpMillis';
 
-interface FollowRequest extends Pick<FollowJob, Settings | 'connect'> {
+interface FollowRequest extends Pick<FollowJob, Settings | 'connect' | 'withoutV2Keys'> {
   readonly destination: DestinationOptions;
   /** Empty if no metrics are written. */
   readonly metricsFile: string;

@@ -14,7 +14,7 @@ import { machineSecret, machineSecretPath } from '../encryption/machine-secret.j
 import type { Archive } from '../included/archive-name.js';
 import type { IncludedFiles, Inclusion } from '../included/inclusion.js';
 import { readInventory } from '../inventory.js';
-import { keyText, type Manifest, v2Warning } from '../manifest.js';
+import { keyText, type Manifest } from '../manifest.js';
 import { backupOutcome, type Outcome } from '../metrics/backup-metrics.js';
 import type { Retention } from '../retention/policy.js';
 import { type Pruned, removeExpired } from '../retention/prune.js';
@@ -81,8 +81,8 @@ export interface BackupJob {
 
 export interface BackupResult {
   /**
-   * The new backup or, if a scheduled backup had already been made, that one. If it is doubtful, the
-   * caller must fail; see `doubtFailure`.
+   * The new backup or, if a scheduled backup had already been made, that one. The caller must
+   * check it with `backupShortfalls`.
    */
   readonly manifest: Manifest;
   /**
@@ -126,7 +126,6 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
   const warnings = [
     historyWarning(store, earlier, manifest),
     newKeyWarning(earlier, manifest),
-    v2Warning(manifest),
     misdatedWarning(earlier, manifest),
     job.retention && repeatedTagWarning(earlier, manifest),
   ];

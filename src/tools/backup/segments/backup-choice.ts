@@ -9,6 +9,7 @@ import { errorMessage } from '../../../base/errors.js';
 import { compareLogs } from '../../../base/history-match.js';
 import { FROM_KEY_END } from '../../../base/key-range.js';
 import { DAY } from '../../../base/period.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { StatusResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { doubtOf } from '../../../protocol/proto/status-errors.js';
@@ -145,6 +146,8 @@ export class BackupChoice {
   #retryMillis = 0;
   /** Whether the member that sends the changes had a known fault when it was last asked. */
   #isMemberDoubtful = false;
+  /** Whether {@link finish} has made a full backup. */
+  #hasLastBackup = false;
 
   constructor(options: FollowerOptions) {
     this.#options = options;
@@ -400,17 +403,27 @@ export class BackupChoice {
     await this.#making;
     await Promise.all(UNWATCHED.map((kind) => this.#compare(extended, kind)));
     if (extended.changed.size === 0) return;
-    const what = extended.changed.has('users') ? 'users or roles' : 'the members';
     const { clock, onEvent } = this.#options;
     const limit = new AbortController();
     const timer = clock.setTimer(LAST_BACKUP_MILLIS, () =>
       limit.abort(new Error('it takes too long')),
     );
-    await this.#backUp(limit.signal).catch((error: unknown) => {
-      const problem = `Warning: ${what} have changed, but the full backup that stores them has failed: ${errorMessage(error)}`;
-      onEvent({ kind: 'problem', problem });
-    });
-    timer.cancel();
+    try {
+      await this.#backUp(limit.signal);
+      this.#hasLastBackup = true;
+    } catch (error) {
+      onEvent({ kind: 'problem', problem: `a new full backup has failed: ${errorMessage(error)}` });
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  /** At the end: the changes of users or members that no full backup has stored. */
+  shortfalls({ changed }: ExtendedBackup): Shortfall[] {
+    if (changed.size === 0 || this.#hasLastBackup) return [];
+    const what = changed.has('users') ? 'users or roles' : 'the members';
+    const text = `${what} have changed, but the full backup that stores them was not made`;
+    return [{ kind: 'not-written', text, hint: '"etcdkit backup run" stores them.' }];
   }
 
   /** Waits until a full backup that is under way has ended. */

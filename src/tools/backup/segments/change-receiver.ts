@@ -13,6 +13,7 @@ import {
   ReconnectedError,
 } from './history-watch.js';
 import type { LeaseTimes } from './lease-times.js';
+import type { Stopping } from './stopping.js';
 
 /** Pause between two requests for the cluster's current revision. */
 const ASK_MILLIS = 500;
@@ -29,6 +30,7 @@ interface ReceiverOptions extends FollowerOptions {
   readonly queue: ChangeQueue;
   readonly times: ChangeTimes;
   readonly leases: LeaseTimes;
+  readonly stopping: Stopping;
 }
 
 /**
@@ -102,7 +104,7 @@ export class ChangeReceiver {
 
   /** @param head the cluster's revision when the watch began */
   async #receive(watch: HistoryWatch, head: number, signal: AbortSignal): Promise<void> {
-    const { clock, queue, times, leases, onEvent } = this.#options;
+    const { clock, queue, times, leases, stopping, onEvent } = this.#options;
     const earliestMillis = queue.open.untilMillis;
     let hasWarned = false;
     for await (const part of watch.changes) {
@@ -111,11 +113,14 @@ export class ChangeReceiver {
       this.startHash ??= watch.startHash;
       this.#owingAnswers = 0;
       const ttls = part.leases.size === 0 ? NO_LEASES : await leases.read(part.leases);
+      // A part of a later revision would keep the whole segment from being stored.
+      if (stopping.ended.aborted && queue.open.isComplete) return;
       queue.open.addUntimed(this.#chainClock.skipped());
       const millis = this.#chainClock.timeOf(Math.min(arrival.millis, now));
       const time = { millis, sinceMillis: millis - arrival.lateMillis };
       queue.open.add(part, time, ttls, part.revision < head);
       queue.added();
+      if (part.isComplete) stopping.received(part.revision);
       if (!queue.isFull) continue;
       if (!hasWarned) {
         const problem = `Warning: ${humanizeBytes(MAX_QUEUED_BYTES)} of changes wait for the store, so later ones are fetched when it has taken them, and may have no times`;
@@ -127,9 +132,9 @@ export class ChangeReceiver {
   }
 
   async #keepAsking(watch: HistoryWatch, signal: AbortSignal): Promise<void> {
-    const { clock, queue } = this.#options;
+    const { queue } = this.#options;
     for (;;) {
-      await pause(ASK_MILLIS, { clock, signal });
+      await this.#pauseBeforeAsking(signal);
       const revision = await this.#askRevision(signal);
       if (revision === undefined) return;
       const received = queue.open.end.revision;
@@ -141,14 +146,27 @@ export class ChangeReceiver {
     }
   }
 
+  /** The signal to stop ends the pause, because the next answer says what is still owed. */
+  async #pauseBeforeAsking(signal: AbortSignal): Promise<void> {
+    const { clock, stopping } = this.#options;
+    if (stopping.needsAnswer || signal.aborted) return;
+    const woken = new AbortController();
+    const wake = (): void => woken.abort();
+    const wakers = [signal, stopping.requested];
+    for (const each of wakers) each.addEventListener('abort', wake);
+    await pause(ASK_MILLIS, { clock, signal: woken.signal });
+    for (const each of wakers) each.removeEventListener('abort', wake);
+  }
+
   /**
    * Returns the current revision of the cluster, or undefined if the signal is aborted. The read is
    * linearizable, so a member that is cut off from the others cannot answer it.
    * @throws RpcError; HistoryLostError if the cluster has gone back, or is another one
    */
   async #askRevision(signal: AbortSignal): Promise<number | undefined> {
-    const { client, callOptions, clock, clusterId, queue, times } = this.#options;
+    const { client, callOptions, clock, clusterId, queue, times, stopping } = this.#options;
     if (signal.aborted) return undefined;
+    const { needsAnswer } = stopping;
     const [millis, received] = [clock.wallMillis(), queue.open.end.revision];
     const answer = await client.kv
       .range(
@@ -169,6 +187,8 @@ export class ChangeReceiver {
     }
     times.addAnswer(revision, millis);
     this.#answer = { revision, millis };
+    if (needsAnswer) stopping.owe(revision);
+    if (queue.open.isComplete) stopping.received(queue.open.end.revision);
     return revision;
   }
 }

@@ -69,8 +69,6 @@ export interface FollowerOptions {
   readonly onResumed?: ((manifest: Manifest) => void) | undefined;
   /** Called with each full backup, old or new, before changes are added to it. */
   readonly onExtending?: ((manifest: Manifest) => void) | undefined;
-  /**
-   * Stops the backup follower gracefully: changes that were already received are still published.
-   */
+  /** Stops the backup follower, once it has stored what the cluster has committed until then. */
   readonly signal: AbortSignal;
 }

@@ -3,6 +3,7 @@ import { isError } from '../../../base/errors.js';
 import { isoText } from '../../../base/period.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { pause } from '../../../base/platform/time/pause.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { diagnosedMessage } from '../../../client/errors.js';
 import { RpcError } from '../../../protocol/proto/errors.js';
@@ -18,6 +19,7 @@ import { LeaseTimes } from './lease-times.js';
 import { GaveUpError, Outage } from './outage.js';
 import { segmentEncryption } from './segment-keys.js';
 import { SegmentWriter } from './segment-writer.js';
+import { Stopping } from './stopping.js';
 
 /** Interval at which an empty segment is published to record that nothing has changed. */
 const IDLE_MILLIS = 60_000;
@@ -44,12 +46,15 @@ interface Extension {
  * Two loops run side by side, with a queue between them: one receives changes, one stores them.
  */
 export class Follower {
+  /** Its signal is {@link Stopping.ended}, so that all parts work on until they have caught up. */
   readonly #options: FollowerOptions;
+  readonly #stopping: Stopping;
   readonly #backups: BackupChoice;
   readonly #leases: LeaseTimes;
   readonly #outage: Outage;
   #times = new ChangeTimes();
   #queue: ChangeQueue | undefined;
+  #extended: ExtendedBackup | undefined;
   /** Failed attempts since the store was last known to be up to date. */
   #failures = 0;
   #hasWatched = false;
@@ -60,10 +65,11 @@ export class Follower {
   #finishing: Promise<void> = Promise.resolve();
 
   constructor(options: FollowerOptions) {
-    this.#options = options;
+    this.#stopping = new Stopping(options);
+    this.#options = { ...options, signal: this.#stopping.ended };
     this.#outage = new Outage(options);
     this.#backups = new BackupChoice({
-      ...options,
+      ...this.#options,
       onEvent: (event) => {
         if (event.kind === 'backup') this.#outage.stored();
         options.onEvent(event);
@@ -81,9 +87,18 @@ export class Follower {
     return `the changes after ${isoText(sinceMillis)} (${revisions}) are not stored`;
   }
 
+  /** After the signal: what the store lacks of the cluster as it was then. */
+  get shortfalls(): Shortfall[] {
+    const extended = this.#extended;
+    return [
+      ...this.#stopping.shortfalls(extended?.end.revision),
+      ...(extended === undefined ? [] : this.#backups.shortfalls(extended)),
+    ];
+  }
+
   /**
-   * Stores the cluster's changes until the signal is aborted. Failures of the cluster and of the
-   * store are reported and retried.
+   * Stores the cluster's changes up to the signal. Failures of the cluster and of the store are
+   * reported and retried. Afterwards the caller must check {@link shortfalls}.
    * @throws a cluster error if the cluster has never been watched successfully; a store error if
    *   nothing has been stored yet; any permanent error; StoreError if the last changes cannot be
    *   stored; GaveUpError if nothing could be stored for `giveUpMillis`
@@ -107,6 +122,7 @@ export class Follower {
       }
       this.#outage.requireStored();
     } finally {
+      this.#stopping.end();
       await this.#finishing.finally(() => this.#backups.close());
     }
   }
@@ -119,25 +135,31 @@ export class Follower {
     const { signal } = this.#options;
     if (error instanceof GaveUpError) return true;
     // A store error during shutdown is final: the last changes could not be stored.
-    if (error instanceof StoreError) return signal.aborted || !this.#hasStored;
+    if (error instanceof StoreError) return this.#stopping.requested.aborted || !this.#hasStored;
     if (signal.aborted) return this.#queue?.oldest !== undefined;
     return !(this.#hasWatched && isTemporary(error));
   }
 
-  /** The first failure is retried at once. */
+  /** The first failure is retried at once. After the signal, no other is. */
   async #pauseAfterFailure(): Promise<void> {
     if (this.#failures++ === 0) return;
+    const { requested } = this.#stopping;
+    if (requested.aborted) return this.#stopping.end();
     const millis = doublingMillis(FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS, this.#failures - 2);
-    await pause(Math.min(millis, this.#outage.leftMillis), this.#options);
+    await pause(Math.min(millis, this.#outage.leftMillis), { ...this.#options, signal: requested });
   }
 
   /** Chooses a backup and extends it. */
   async #extendNext(): Promise<void> {
     await this.#options.chooseMember?.();
     const extended = await this.#backups.next();
+    this.#extended = extended;
     this.#options.onExtending?.(extended.manifest);
     // In another history the same revisions stand for other changes, so their times are forgotten.
-    if (!extended.isContinued) this.#times = new ChangeTimes();
+    if (!extended.isContinued) {
+      this.#times = new ChangeTimes();
+      this.#stopping.forgetOwed();
+    }
     try {
       await this.#extend(extended);
       if (!this.#options.signal.aborted) return;
@@ -163,7 +185,12 @@ export class Follower {
     const extension: Extension = {
       extended,
       queue,
-      receiver: new ChangeReceiver({ ...this.#options, ...shared, queue }),
+      receiver: new ChangeReceiver({
+        ...this.#options,
+        ...shared,
+        queue,
+        stopping: this.#stopping,
+      }),
       writer: new SegmentWriter({
         store,
         manifest,
@@ -285,7 +312,7 @@ export class Follower {
       extended.bytes -= await writer.tidy();
       this.#options.onEvent({ kind: 'segment', segment });
     }
-    await this.#backups.review(extended);
+    if (!this.#stopping.requested.aborted) await this.#backups.review(extended);
   }
 
   /**

@@ -55,19 +55,21 @@ export function decodeCheckpoint(settings: Settings, key: Buffer, value: Buffer)
       'give --checkpoint a key that is not in use',
     );
   }
-  const stored = settingsText(
-    fromBase64(prefix),
-    fromBase64(destinationPrefix),
-    withLeases === true,
-  );
   const { keys } = settings;
-  if (stored === settingsText(keys.prefix, keys.destinationPrefix, settings.withLeases)) {
-    return position;
-  }
+  const [from, to] = [fromBase64(prefix), fromBase64(destinationPrefix)];
+  const hasSameKeys = from.equals(keys.prefix) && to.equals(keys.destinationPrefix);
+  // A mirror can begin to copy leases. It cannot stop, because its keys would then expire.
+  if (hasSameKeys && (settings.withLeases || withLeases !== true)) return position;
+  const stored = settingsText(from, to, withLeases === true);
   throw new MirrorError(
     `the checkpoint ${quoteGo(key)} belongs to a mirror ${stored}`,
     'give each mirror a checkpoint of its own; to change a mirror, delete its checkpoint',
   );
+}
+
+/** Whether the mirror that has written a checkpoint has copied leases. */
+export function hasCopiedLeases(value: Buffer): boolean {
+  return fieldsOf(parseJson(value.toString())).with_leases === true;
 }
 
 function settingsText(prefix: Buffer, destinationPrefix: Buffer, withLeases: boolean): string {

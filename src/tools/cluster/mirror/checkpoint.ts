@@ -1,7 +1,7 @@
 import { quoteGo } from '../../../base/go-format.js';
 import { compare, operation } from '../../../client/transactions.js';
 import type { RequestOp, ResponseOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { decodeCheckpoint, encodeCheckpoint } from './checkpoint-format.js';
+import { decodeCheckpoint, encodeCheckpoint, hasCopiedLeases } from './checkpoint-format.js';
 import { MirrorError } from './errors.js';
 import { firstPosition, type Position } from './position.js';
 import type { Sides } from './sides.js';
@@ -38,6 +38,8 @@ export class Checkpoint {
   #position: Position;
   /** The value of the key; undefined if there is none. */
   #stored: Buffer | undefined;
+  #lacksLeases = false;
+  #firstRevision: number | undefined;
 
   /** @param clusterId the id of the source */
   constructor(sides: Sides, clusterId: bigint) {
@@ -50,6 +52,19 @@ export class Checkpoint {
     return this.#position;
   }
 
+  /** Whether the keys were copied without their leases, which only a comparison adds. */
+  get lacksLeases(): boolean {
+    return this.#lacksLeases;
+  }
+
+  /**
+   * The revision of the destination at which the checkpoint was created; undefined if this run has
+   * found none.
+   */
+  get firstRevision(): number | undefined {
+    return this.#firstRevision;
+  }
+
   /**
    * Reads the stored position, if there is one.
    * @throws MirrorError
@@ -57,8 +72,12 @@ export class Checkpoint {
   async load(): Promise<void> {
     const key = this.#sides.checkpointKey;
     if (key === undefined) return;
-    this.#stored = await this.#read(key);
-    if (this.#stored) this.#position = decodeCheckpoint(this.#sides, key, this.#stored);
+    const [found] = (await this.#sides.destination.range({ key })).kvs;
+    this.#stored = found?.value;
+    this.#firstRevision = found?.createRevision;
+    if (found === undefined) return;
+    this.#position = decodeCheckpoint(this.#sides, key, found.value);
+    this.#lacksLeases = this.#sides.withLeases && !hasCopiedLeases(found.value);
   }
 
   /**
@@ -94,6 +113,7 @@ export class Checkpoint {
    * @throws MirrorError
    */
   async commit(operations: RequestOp[], position: Position): Promise<ResponseOp[]> {
+    if (position.state === 'comparing') this.#lacksLeases = false;
     const responses = await this.#send(operations, position);
     this.#position = position;
     return responses;
@@ -106,7 +126,8 @@ export class Checkpoint {
       const request = { success: operations };
       return (await destination.call(({ kv }, options) => kv.txn(request, options))).responses;
     }
-    const value = encodeCheckpoint(this.#sides, position, `${this.#run}-${this.#writes}`);
+    const settings = { ...this.#sides, withLeases: this.#sides.withLeases && !this.#lacksLeases };
+    const value = encodeCheckpoint(settings, position, `${this.#run}-${this.#writes}`);
     const stored = this.#stored;
     const request = {
       compare: [stored ? compare(key, 'value', '=', stored) : compare(key, 'version', '=', 0)],

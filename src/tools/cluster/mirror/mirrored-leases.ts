@@ -42,8 +42,8 @@ interface Held {
 }
 
 /**
- * Copies the leases of the mirrored keys, for `make-mirror --with-leases`. Each lease has the same
- * id and TTL in the destination, so that its owner can go on renewing it after moving there.
+ * Copies the leases of the mirrored keys. Each lease has the same id and TTL in the destination,
+ * so that its owner can go on renewing it after moving there.
  *
  * etcd reports neither renewals nor the end of a lease to a watcher. So each lease is looked up in
  * the source from time to time, and is renewed in the destination only while the source still has

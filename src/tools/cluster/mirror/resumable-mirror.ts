@@ -1,6 +1,7 @@
 import { counted } from '../../../base/counted.js';
 import { quoteGo } from '../../../base/go-format.js';
 import { pause } from '../../../base/platform/time/pause.js';
+import { requireNoShortfall } from '../../../base/shortfall.js';
 import { errorFromReason, RollbackError } from '../../../client/errors.js';
 import { RevisionFeed } from '../../../client/feed/revision-feed.js';
 import { changeOf } from '../../../client/seen-history.js';
@@ -12,6 +13,7 @@ import { ClusterSource } from '../../sources/cluster-source.js';
 import { changesOf, type SourceChange } from '../../sources/source.js';
 import { Checkpoint } from './checkpoint.js';
 import { isRefusal, MirrorError, SideError } from './errors.js';
+import { ExtraKeys } from './extra-keys.js';
 import { MirroredLeases } from './mirrored-leases.js';
 import { type Position, positionAfter, rangeReadOf, requireHistory } from './position.js';
 import { mirroredPairs, type Sides } from './sides.js';
@@ -46,6 +48,8 @@ const FOUND_BYTES = 4 * 1024 * 1024;
 export interface ResumableMirrorOptions {
   /** Whether to delete the keys that only the destination has. */
   readonly deletesExtra: boolean;
+  /** For sides without leases: whether the user accepts that copies of leased keys never expire. */
+  readonly dropsLeases?: boolean;
   /** Whether to end when the destination has caught up. */
   readonly isOnce: boolean;
   /** Maximum number of changes in a transaction; 0 for no limit. */
@@ -81,7 +85,8 @@ export class ResumableMirror {
   #mustCompare = false;
   /** Whether this run has made sure that the destination has as many keys as it should. */
   #isCounted = false;
-  #isLeaseLossTold = false;
+  /** The mirror has written nothing before this revision of the destination. */
+  #firstRevision: number | undefined;
 
   private constructor(sides: Sides, options: ResumableMirrorOptions, checkpoint: Checkpoint) {
     const { notify } = sides.source.options;
@@ -90,6 +95,7 @@ export class ResumableMirror {
     this.#options = options;
     this.#checkpoint = checkpoint;
     this.#leases = leases;
+    this.#firstRevision = checkpoint.firstRevision;
     this.#notify = notify;
     this.#writer = new StepWriter({ checkpoint, leases, maxTxnOps: options.maxTxnOps, notify });
   }
@@ -118,13 +124,15 @@ export class ResumableMirror {
   /**
    * Copies until it fails or, with `isOnce`, has caught up. Leases are renewed until the sides'
    * signal is aborted.
-   * @throws MirrorError; RollbackError if the source was restored or replaced
+   * @throws MirrorError; RollbackError if the source was restored or replaced; ShortfallError
    */
   async run(): Promise<void> {
     const { source, keys } = this.#sides;
     const { state, revision } = this.#checkpoint.position;
     this.#mustCompare =
-      state === 'comparing' || (await this.#leases?.suspectAll(revision)) === false;
+      state === 'comparing' ||
+      this.#checkpoint.lacksLeases ||
+      (await this.#leases?.suspectAll(revision)) === false;
     if (!this.#mustCompare) this.#notify(`resuming after revision ${revision} of the source`);
     this.#keepLeases().catch(this.#options.abort);
     for (let failures = 0; ; ) {
@@ -179,11 +187,12 @@ export class ResumableMirror {
   async #compare(): Promise<void> {
     const { source, keys } = this.#sides;
     const { revision } = await source.header(keys.range.key);
+    const { extraKeys, leftOver } = await this.#surveyExtraKeys(revision);
     const position: Position = { ...this.#checkpoint.position, state: 'comparing' };
     await this.#checkpoint.commit([], position);
     this.#leases?.beginComparison();
     let [steps, bytes] = [[] as Step[], 0];
-    let [keyCount, extra] = [0, 0];
+    let [keyCount, extra, removed] = [0, 0, 0];
     let newest: KeyValue | undefined;
     for await (const pair of mirroredPairs(this.#sides, revision)) {
       const original = pair.before;
@@ -192,8 +201,10 @@ export class ResumableMirror {
         keyCount++;
         if (original.modRevision > (newest?.modRevision ?? 0)) newest = original;
       }
-      if (original === undefined && !this.#options.deletesExtra) {
-        // Only the destination has the key, and the user has not asked to delete such keys.
+      const isLeftOver = pair.kind === 'added' && (await extraKeys?.isLeftOver(pair.after));
+      if (isLeftOver) removed++;
+      if (original === undefined && !this.#options.deletesExtra && !isLeftOver) {
+        // The key is the destination's own, and the user has not asked to delete such keys.
         extra++;
       } else if (pair.kind === 'equal' && pair.after.lease === write.content?.lease) {
         // The copy is right already. Its lease only has to be kept alive.
@@ -206,6 +217,11 @@ export class ResumableMirror {
       await this.#writer.write(steps);
       [steps, bytes] = [[], 0];
     }
+    if (removed < leftOver) {
+      // A compaction since the survey has taken the proof for some keys, so they are judged anew.
+      await this.#writer.write(steps);
+      return this.#compare();
+    }
     const lastChange = newest && changeOf({ ...newest, key: keys.sourceKey(newest.key) }, false);
     const reached: Position = { ...position, revision, state: 'exact', keyCount, lastChange };
     await this.#writer.write([...steps, { writes: [], position: reached }]);
@@ -213,6 +229,24 @@ export class ResumableMirror {
     this.#isCounted = true;
     if (extra > 0)
       this.#notify(`keys that only the destination has: ${extra} (see --delete-extra)`);
+  }
+
+  /**
+   * Counts the keys that the source has deleted without the mirror seeing it.
+   * @throws ShortfallError if they cannot be told from the destination's own. The position stays, so
+   *   every later run fails too until the user has decided
+   */
+  async #surveyExtraKeys(revision: number): Promise<{ extraKeys?: ExtraKeys; leftOver: number }> {
+    const { destination, keys } = this.#sides;
+    if (this.#options.deletesExtra) return { leftOver: 0 };
+    if (this.#firstRevision === undefined) {
+      this.#firstRevision = (await destination.header(keys.destinationRange.key)).revision + 1;
+      return { leftOver: 0 };
+    }
+    const extraKeys = new ExtraKeys(this.#sides, this.#checkpoint.position, this.#firstRevision);
+    const { leftOver, shortfalls } = await extraKeys.survey(revision);
+    requireNoShortfall(shortfalls, 'the mirror does not go on');
+    return leftOver === 0 ? { leftOver } : { extraKeys, leftOver };
   }
 
   /** Writes the changes up to the source's current revision. */
@@ -326,9 +360,11 @@ export class ResumableMirror {
       );
     }
     if (original === undefined) return { key, content: undefined };
-    if (original.lease !== 0n && !withLeases && !this.#isLeaseLossTold) {
-      this.#isLeaseLossTold = true;
-      this.#notify('keys with a lease are copied without it (see --with-leases)');
+    if (original.lease !== 0n && !withLeases && !this.#options.dropsLeases) {
+      throw new MirrorError(
+        `the copy ${quoteGo(key)} needs a lease, which cannot be mirrored within one cluster`,
+        'with --with-leases=false, copies have no lease, and never expire',
+      );
     }
     return { key, content: { value: original.value, lease: withLeases ? original.lease : 0n } };
   }

@@ -34,8 +34,8 @@ export interface Sides {
 
 /**
  * Yields the keys of both sides in order, under their names in the destination. In each pair,
- * `before` is the key in the source and `after` its copy. Leases are compared only with
- * `--with-leases`.
+ * `before` is the key in the source and `after` its copy. Leases are compared if they are
+ * copied.
  * @param revision the revision at which the source is read
  * @param destinationRevision if undefined, each page of the destination is read at its current
  *   revision, so a compaction there cannot interrupt the reading
@@ -61,20 +61,25 @@ export function mirroredPairs(
 }
 
 /**
- * Refuses a mirror within one cluster that would copy its own copies again, or that would keep the
- * source's leases alive by renewing them as the destination's.
+ * Refuses a mirror within one cluster that would copy its own copies again.
  * @throws MirrorError
  */
 export async function refuseLoop(sides: Sides): Promise<void> {
-  const { keys, checkpointKey, withLeases } = sides;
+  const { keys, checkpointKey } = sides;
   const readsOwnWrites = keys.overlaps || (checkpointKey && keys.isCopied(checkpointKey));
-  if (!(readsOwnWrites || withLeases) || !(await isOneCluster(sides))) return;
+  if (!readsOwnWrites || !(await isOneCluster(sides))) return;
   throw new MirrorError(
     'the source and the destination are the same cluster',
-    readsOwnWrites
-      ? 'within one cluster, --dest-prefix and --checkpoint must be outside --prefix, and --prefix outside --dest-prefix'
-      : 'with --with-leases, the mirror would keep the leases of the source alive for ever',
+    'within one cluster, --dest-prefix and --checkpoint must be outside --prefix, and --prefix outside --dest-prefix',
   );
+}
+
+/**
+ * Whether leases can be copied. Within one cluster, the mirror would keep the source's leases alive
+ * by renewing them as the destination's. Call {@link refuseLoop} first.
+ */
+export async function canCopyLeases(sides: Sides): Promise<boolean> {
+  return sides.keys.overlaps || !(await isOneCluster(sides));
 }
 
 /**

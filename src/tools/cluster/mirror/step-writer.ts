@@ -39,7 +39,7 @@ export interface Step {
 
 export interface StepWriterOptions {
   readonly checkpoint: Checkpoint;
-  /** Undefined without `--with-leases`. */
+  /** Undefined if leases are not copied. */
   readonly leases: MirroredLeases | undefined;
   /** Maximum number of writes in a transaction; 0 for no limit. */
   readonly maxTxnOps: number;

@@ -30,12 +30,10 @@ export type MismatchKind = 'missing' | 'extra' | 'value' | 'lease';
 
 export interface MirrorComparison {
   readonly counts: Readonly<Record<MismatchKind | 'equal', number>>;
-  /** Number of the source's keys that have a lease. */
-  readonly leased: number;
 }
 
 /**
- * Compares keys, values and, with `--with-leases`, the ids of leases.
+ * Compares keys, values and, if leases are copied, their ids.
  * @param report gets each key that differs, under its name in the destination
  * @throws MirrorError
  */
@@ -45,15 +43,13 @@ export async function verifyMirror(
   report: (kind: MismatchKind, key: Buffer) => Promise<void>,
 ): Promise<MirrorComparison> {
   const counts = { equal: 0, missing: 0, extra: 0, value: 0, lease: 0 };
-  let leased = 0;
   const pairs = mirroredPairs(sides, revisions.source, revisions.destination);
   for await (const pair of pairs) {
     const kind = mismatchOf(pair);
     counts[kind ?? 'equal']++;
-    if (pair.before?.lease) leased++;
     if (kind !== undefined) await report(kind, pair.key);
   }
-  return { counts, leased };
+  return { counts };
 }
 
 /** Says how a key of the destination differs from the source; undefined if it does not. */

@@ -32,9 +32,9 @@ export interface SnapshotSource {
   readonly quotaBytes?: number | undefined;
   /** Whether the member serves keys of the v2 API. */
   readonly hasV2Keys?: boolean | undefined;
-  /** The fault that the member is known to have; see {@link doubtOf}. */
+  /** Why the member's data may be wrong (see {@link doubtOf}) or out of date. */
   readonly doubt?: string | undefined;
-  /** What the user must know about a backup from this member. */
+  /** Says which endpoints were passed over. */
   readonly warning?: string | undefined;
   /**
    * Returns the member's HashKV (etcd's hash of the key history) at a revision. Returns undefined
@@ -94,7 +94,7 @@ export async function chooseMember(options: SourceChoiceOptions): Promise<Source
     const passedOver = doubtful
       .filter((other) => other.endpoint !== endpoint)
       .map((other) => `${other.endpoint} is not backed up: ${other.source.doubt}`);
-    const warnings = [cluster.strayWarning, cluster.silenceWarning, ...passedOver, source.warning];
+    const warnings = [cluster.strayWarning, cluster.silenceWarning, ...passedOver];
     const warning = warnings.filter((text) => text !== undefined).join('; ') || undefined;
     const hasV2Keys = await servesV2Keys({ ...options.http, endpoint }, source.serverVersion);
     return { endpoint, source: { ...source, warning, hasV2Keys } };
@@ -129,7 +129,7 @@ export async function memberSource(
   const { header, version, raftTerm, follow, errors, dbSize, dbSizeQuota } =
     await client.maintenance.status(options());
   const isStandby = follow !== undefined && follow.phase !== 'promoted';
-  let warning: string | undefined;
+  let lag: string | undefined;
   // A linearizable read waits until the member has applied everything that was committed before.
   // Without this read, an isolated member would return an outdated snapshot.
   await client.kv
@@ -142,10 +142,10 @@ export async function memberSource(
       if (!isStandby) throw error;
       // On a standby, a linearizable read needs the source. If the source is gone, a backup of the
       // standby matters more than ever. So settle for a linearizable list of members, which needs
-      // only the standby's own cluster, and warn.
+      // only the standby's own cluster. Its state may be old, so the backup is doubtful.
       await client.cluster.memberList(true, options());
       const why = errors.length === 0 ? errorText(error) : errors.join('; ');
-      warning = `this cluster cannot catch up with its source ${follow.endpoints.join(',')}, so the backup may lack the source's latest writes: ${why}`;
+      lag = `the standby could not catch up with its source ${follow.endpoints.join(',')}: ${why}`;
     });
   return {
     clusterId: header?.clusterId ?? 0n,
@@ -154,8 +154,7 @@ export async function memberSource(
     raftTerm,
     revision: header?.revision,
     quotaBytes: dbSizeQuota || undefined,
-    doubt: doubtOf({ header, errors }),
-    warning,
+    doubt: doubtOf({ header, errors }) ?? lag,
     async uncompactedHash(revision) {
       if (dbSize > MAX_HASHED_BYTES) return undefined;
       try {
