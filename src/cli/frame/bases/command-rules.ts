@@ -10,7 +10,6 @@ import { diagnosesOf } from '../../../client/errors.js';
 import { requireLocalPath } from '../../../tools/files/remote-spelling.js';
 import { namesCluster } from '../../../tools/sources/endpoint-text.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../exit.js';
-import type { Terminal } from '../terminal/terminal.js';
 
 /**
  * Checks the flags that were given twice. The parser keeps only the last value, but the user may

@@ -15,7 +15,7 @@ describe('a program', () => {
       'etcdutl version: 3.7.1\nAPI version: 3.7\n',
     );
     expect((await output('etcdkit', 'version')).stdout).toMatch(
-      /^etcdkit version: \d+\.\d+\.\d+\netcd version: 3\.7\.1\nAPI version: 3\.7\nGit SHA: \S+\n$/,
+      /^etcdkit version: \d+\.\d+\.\d+\S*\netcd version: 3\.7\.1\nAPI version: 3\.7\nGit SHA: \S+\n$/,
     );
   });
 
