@@ -3,6 +3,7 @@ import { ownBumpText } from '../../cli/backup/restore-report.js';
 import { restoreWords } from '../../cli/backup/restore-words.js';
 import { badArguments } from '../../cli/exit.js';
 import { RESTORE_FLAGS } from '../../cli/files/member-flags.js';
+import { stateOfSource } from '../../cli/files/member-state.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { memberOf, RestoreCommand } from '../../cli/frame/bases/restore-command.js';
@@ -53,13 +54,17 @@ export default class SnapshotRestore extends RestoreCommand {
     const options = this.restoreOptions(flags);
     const keptPrefix = await keptPrefixFor(member.directory, options);
     await withSource({ ...source, restoreWords: words, keptPrefix }, async (opened) => {
-      const path = await opened.path();
+      const state = await stateOfSource(opened, this.invocation.program);
+      requireNoShortfall(state.shortfalls, 'nothing was written');
+      const { path } = state;
+      const skipsHashCheck = options.skipsHashCheck || state.isOfDirectory;
       const { isDisposable, backup } = opened;
       const { decryptionKeys } = source;
       const input = { path, name, isDisposable, backup };
       const { bumpRevision, shortfalls } = await restore(input, member, {
         ...options,
         decryptionKeys,
+        skipsHashCheck,
       });
       if (bumpRevision !== options.bumpRevision)
         this.terminal.error(`${ownBumpText(bumpRevision)}\n`);

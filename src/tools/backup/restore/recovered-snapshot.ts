@@ -33,6 +33,7 @@ import { withFinishedComparisons } from '../timelines/continuity.js';
 import { numberedTimeline, type StoreTimeline, timelinesOf, timelineWith } from '../timelines.js';
 import { gardenerFile, unreadDeltas } from '../unpacking/gardener-files.js';
 import { unpackBackup } from '../unpacking/unpack.js';
+import { isDataDirectory, snapshotDataDirectory } from './data-directory-snapshot.js';
 import {
   choiceWarnings,
   hasOtherMembers,
@@ -115,6 +116,12 @@ export interface RecoverOptions extends UnpackOptions {
  */
 export async function recoverSnapshot(options: RecoverOptions): Promise<RecoveredSnapshot> {
   const { location, state } = options;
+  if (await isDataDirectory(location)) {
+    requireLatest(location, state);
+    const path = join(options.keptDirectory ?? options.directory, UNPACKED);
+    await snapshotDataDirectory(location, path, options.directory);
+    return { ...NO_MANIFEST, path };
+  }
   const targets = await withTimelines(await backupTargets(location), options);
   const chains = await storedChains(location, targets, state, options);
   const latest = targets.at(-1);
