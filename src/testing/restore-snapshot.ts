@@ -12,7 +12,7 @@ import type { ServerConfig } from '../server/config/server-config.js';
 import type { RowBatch } from '../storage/backend/backend.js';
 import { createLmdbDatabase } from '../storage/backend/lmdb-builder.js';
 import { MemoryBackend, type MemoryDisk } from '../storage/backend/memory.js';
-import { hasTrailingHash } from '../storage/snap/snapshot-checksum.js';
+import { endsWithPage } from '../storage/snap/snapshot-checksum.js';
 import { planChanges } from '../tools/files/snapshot-restore/restored-rows.js';
 import {
   restoreSnapshot,
@@ -51,7 +51,7 @@ async function restoreFile(path: string, config: ServerConfig): Promise<void> {
     walDirectory: memberDirectories(config.dataDir, config.walDir ?? '').wal,
     cluster: clusterOf(config),
     format: 'etcdkit',
-    skipsHashCheck: !hasTrailingHash(size),
+    skipsHashCheck: endsWithPage(size),
     bumpRevision: 0n,
     initialMemoryMapBytes: 0n,
   });

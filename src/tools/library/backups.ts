@@ -139,7 +139,7 @@ export async function verifyBackup(
       // whether this backup is sound.
       if (check.part === 'window') continue;
       if (check.part === 'reset') {
-        onNotice?.(`Warning: ${check.problem}`);
+        failure ??= new ToolError('failed', check.problem);
         continue;
       }
       const subject = `the backup ${check.name}`;

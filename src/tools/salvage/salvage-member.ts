@@ -155,7 +155,7 @@ async function salvage(options: SalvageOptions): Promise<SalvageReport> {
     );
     const { view, losses, estimatedKeys, isRevisionKnown: _, ...told } = state;
     const { member, own, program, peers } = identity;
-    const bump = losses.hasLostChanges ? safeRevisionBump(found.missed, 0) : 0;
+    const bump = losses.hasLostChanges ? safeRevisionBump(found.missed) : 0;
     const alarms = await storedAlarms(fs, view.path);
     const place = places.find(({ dataDirectory }) => dataDirectory === own?.files.dataDirectory);
     const home = own && place && { ...place, ...(await directoryPlace(fs, own.files)) };
