@@ -11,7 +11,7 @@ import {
 } from '../cli/decoding/decode-flags.js';
 import { CommandFailure } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
+import { prefixFlag } from '../cli/frame/args/grammar.js';
 import { requireAtMostOne, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
@@ -25,9 +25,18 @@ import {
 import { RECORD_FORMATS, type RecordFormat, recordFormatOf } from '../cli/output/key-records.js';
 import { diffTrouble, EXIT_DIFFERENT } from '../cli/read/diff-exit.js';
 import { diffPrinter } from '../cli/read/diff-printer.js';
-import { type Side, shareSource, sidesOf, withWalDirectories } from '../cli/read/diff-sides.js';
+import {
+  namesState,
+  type Side,
+  shareSource,
+  sidesOf,
+  withWalDirectories,
+} from '../cli/read/diff-sides.js';
+import { requireInferredKey } from '../cli/read/inferred-key.js';
 import { WAL_DIRS_FLAG } from '../cli/salvage/member-places.js';
+import { keyOrSource, type ResolvedKeys } from '../cli/sources/key-or-source.js';
 import { noticesOn } from '../cli/sources/named-source.js';
+import { printAnswer } from '../cli/sources/open-keys.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import type { Selection } from '../tools/decoding/object-selector.js';
@@ -71,7 +80,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Diff extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows how keys differ between revisions, snapshots and clusters';
   static override description =
-    'Compares two states. --from names the first and --to the second; both default to the cluster. --rev and --time apply to the first, --until to the second, and a source may end with @REVISION or @TIME. --since compares two states of one source. Prints a unified diff of the values; the lines of "-w jsonl" can be applied with "import". Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
+    'Compares two states. --from names the first and --to the second; both default to the cluster. --rev and --time apply to the first, --until to the second, and a source may end with @REVISION or @TIME. --since compares two states of one source. Prints a unified diff of the values; the lines of "-w jsonl" can be applied with "import". Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error; and with 7 if a state may be incomplete.';
   static override knownAs = [
     'compare|cmp => --since 10m',
     'compare|cmp FIRST SECOND => --from FIRST --to SECOND',
@@ -99,7 +108,8 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     const { selection, positionals } = input.positionals[0]?.includes('@')
       ? { selection: selectionOf(flags), positionals: input.positionals }
       : withNamedObject(selectionOf(flags), input.positionals);
-    const keys = { ...chosenKeys({ ...input, positionals }), selection };
+    const isState = (word: string): boolean => selection !== undefined || namesState(word);
+    const keys = { ...(await keyOrSource({ ...input, positionals }, 0, isState)), selection };
     const sides = await withWalDirectories(await sidesOf(flags, keys.rest), flags['wal-dir']);
     const format = this.requireFormat();
     const recordFormat = recordFormatOf(format);
@@ -113,15 +123,12 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
 
   async #compare(
     [left, right]: readonly [Side, Side],
-    {
-      key,
-      isPrefix,
-      selection,
-    }: ReturnType<typeof chosenKeys> & { readonly selection: Selection | undefined },
+    keys: ResolvedKeys & { readonly selection: Selection | undefined },
     flags: FlagValues<typeof FLAGS>,
     format: RecordFormat | undefined,
   ): Promise<boolean> {
     const { terminal } = this;
+    const { key, isPrefix, selection } = keys;
     const prefix = argumentBytes(key);
     const decoding = await decodeOptions(flags);
     const requestOf = (side: Side) => {
@@ -149,9 +156,16 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
       hidesBookkeeping: hidesBookkeeping(this.parsedArguments, terminal.outIsTerminal),
     });
     const printer = diffPrinter({ terminal, format, decoding: shown, isSummary: flags.summary });
-    const counts = await this.answer([first, ...second], question, printer);
+    const differences = await this.withSession(async (session) => {
+      const reader = this.readerOf(session);
+      const requireFound = await requireInferredKey(reader, keys, true);
+      const counts = await printAnswer(reader, [first, ...second], question, printer);
+      const count = counts.added + counts.removed + counts.changed;
+      requireFound(count);
+      return count;
+    });
     requireDecrypted(decoding);
     if (selection !== undefined) requireDecided(selection);
-    return counts.added + counts.removed + counts.changed > 0;
+    return differences > 0;
   }
 }

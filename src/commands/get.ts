@@ -57,9 +57,9 @@ export default class Get extends ClientCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals, given } = input;
     const isEtcdkit = this.invocation.program === 'etcdkit';
-    if (isEtcdkit && positionals[1] !== undefined && !given.has('from')) {
-      const { rangeEndWarning } = await import('../cli/sources/misplaced-source.js');
-      this.terminal.error(await rangeEndWarning(positionals[1]));
+    if (isEtcdkit && positionals[1] !== undefined) {
+      const { requireRangeEnd } = await import('../cli/sources/key-or-source.js');
+      await requireRangeEnd({ ...input, name: 'get', argv: this.argv });
     }
     if (Get.etcdkitFlags.some((name) => given.has(name))) {
       const get = await loadExtendedGet(input);

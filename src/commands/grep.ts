@@ -1,9 +1,10 @@
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
+import { isLatest } from '../base/recovery-target.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { type ChosenKeys, chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
+import { prefixFlag } from '../cli/frame/args/grammar.js';
 import { momentOf, sinceFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
@@ -16,9 +17,13 @@ import {
 } from '../cli/kubernetes/selection-flags.js';
 import { RECORD_FORMATS, recordFormatOf } from '../cli/output/key-records.js';
 import { diffTrouble } from '../cli/read/diff-exit.js';
+import { requireInferredKey } from '../cli/read/inferred-key.js';
 import { SearchPrinter } from '../cli/read/search-printer.js';
+import { requireNoV2Keys } from '../cli/read/v2-keys.js';
 import { keyProgress } from '../cli/reading.js';
+import { keyOrSource, type ResolvedKeys } from '../cli/sources/key-or-source.js';
 import { noticesOn } from '../cli/sources/named-source.js';
+import { printAnswer } from '../cli/sources/open-keys.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
@@ -50,7 +55,7 @@ type Values = FlagValues<typeof FLAGS>;
 export default class Grep extends SourceCommand<typeof FLAGS> {
   static override summary = 'Searches keys and values for a pattern';
   static override description =
-    'Prints each key that matches a JavaScript regular expression, and each matching line of a value as "KEY: LINE", at most 20 for a value. A Kubernetes object is searched as one line for each field, such as "spec.replicas: 3". Reads the cluster, or the sources of --from. With --history, a version is printed as KEY@REVISION, and all backups of a directory or bucket are read. Exits like grep: 0 if something matches, 1 if nothing does, 2 after an error.';
+    'Prints each key that matches a JavaScript regular expression, and each matching line of a value as "KEY: LINE", at most 20 for a value. A Kubernetes object is searched as one line for each field, such as "spec.replicas: 3". For a match in the contents of a Secret, only its key is printed. Reads the cluster, or the sources of --from. With --history, a version is printed as KEY@REVISION, and all backups of a directory or bucket are read. Exits like grep: 0 if something matches, 1 if nothing does, 2 after an error; and with 7 if some values or versions could not be searched.';
   static override knownAs = [
     'find|search|rg|locate',
     'grep TEXT -r|-R|--recursive [-n] => TEXT',
@@ -70,7 +75,8 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags } = input;
     const { selection, positionals } = withNamedObject(selectionOf(flags), input.positionals, 1);
-    const keys = { ...chosenKeys({ ...input, positionals }, 1), selection };
+    const chosen = await keyOrSource({ ...input, positionals }, 1, () => selection !== undefined);
+    const keys = { ...chosen, selection };
     const [pattern, name, surplus] = keys.rest;
     if (pattern === undefined || surplus !== undefined) {
       throw badArguments('grep needs a pattern and an optional source');
@@ -89,10 +95,11 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
   async #search(
     pattern: string,
     names: readonly string[],
-    { key, isPrefix, selection }: ChosenKeys & { readonly selection: Selection | undefined },
+    keys: ResolvedKeys & { readonly selection: Selection | undefined },
     flags: Values,
   ): Promise<number> {
     const { terminal } = this;
+    const { key, isPrefix, selection } = keys;
     const format = this.requireFormat();
     if (selection !== undefined && key !== '') {
       throw badArguments(
@@ -124,7 +131,15 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
       onProgress: keyProgress(terminal, format),
       onNotice: noticesOn(terminal),
     });
-    const { matches } = await this.answer([request], question, printer);
+    const readsPast = flags.history || !isLatest(wanted.state) || wanted.moment !== undefined;
+    const matches = await this.withSession(async (session) => {
+      const reader = this.readerOf(session);
+      const requireFound = await requireInferredKey(reader, keys, readsPast);
+      const { matches } = await printAnswer(reader, [request], question, printer);
+      requireFound(matches);
+      if (matches === 0 && selection === undefined) await requireNoV2Keys(session, request, key);
+      return matches;
+    });
     requireDecrypted(decoding);
     if (selection !== undefined) requireDecided(selection);
     return matches;

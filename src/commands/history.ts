@@ -1,6 +1,7 @@
 import type { Flags } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
+import { badArguments } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
@@ -14,6 +15,7 @@ import { historyLayout } from '../cli/history/history-layout.js';
 import { HistoryPrinter, revertFlags } from '../cli/history/history-printer.js';
 import { OBJECT_FLAGS, requireDecided, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { RECORD_FORMATS, recordFormatOf } from '../cli/output/key-records.js';
+import { requireKeyMeant } from '../cli/sources/key-or-source.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { type HistorySummary, historyQuestion } from '../tools/read/history-question.js';
@@ -27,7 +29,7 @@ import { actionsQuestion } from '../tools/write/actions/actions-question.js';
 export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
   static override summary = 'Shows the history of a key: revisions, leases, sizes and values';
   static override description =
-    'On a terminal, the changes of many keys are grouped into actions, such as an apply, a "helm upgrade" or a deletion with its cascade, each with the command that reverts it. --actions does that in a pipe and in JSON, and --fields lists individual changes.\n\nShows each change of one key as a diff against the previous value, and the revision at which the available history begins. A terminal gets a table with the time, user, value and lease of each change and the cause of a deletion, where they are known. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from. Where no source has the changes, it names the gap and shows the net difference across it. It reads through restores of the cluster, and shows each as one line; --timeline reads what a restore has dropped.\n\nWith --since, --until or --fields it shows times, and without a key it shows all keys. Times are recorded by an etcdkit member, in its WAL and in incremental backups; under Kubernetes they are estimated from Leases. --namespace, --kind, --name, --selector and --release select Kubernetes objects, in place of the key; beside --namespace, so does KIND/NAME. For a deleted namespace, the command that restores it is printed.';
+    'On a terminal, the changes of many keys are grouped into actions, such as an apply, a "helm upgrade" or a deletion with its cascade, each with the command that reverts it. --actions does that in a pipe and in JSON, and --fields lists individual changes.\n\nShows each change of one key as a diff against the previous value, and the revision at which the available history begins. A terminal gets a table with the time, user, value and lease of each change and the cause of a deletion, where they are known. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from. Where no source has the changes, it shows the net difference across the gap, and exits with 7. So it does if a start is given, and changes after it are compacted. It reads through restores of the cluster, and shows each as one line; --timeline reads what a restore has dropped.\n\nWith --since, --until or --fields it shows times, and without a key it shows all keys. Times are recorded by an etcdkit member, in its WAL and in incremental backups; under Kubernetes they are estimated from Leases. --namespace, --kind, --name, --selector and --release select Kubernetes objects, in place of the key; beside --namespace, so does KIND/NAME. For a deleted namespace, the command that restores it is printed.';
   static override knownAs = [
     'log|logs|reflog|whatchanged|changes|events|audit|versions KEY',
     'log|logs|reflog|whatchanged|changes|events|audit => --since 1h # To see what has changed',
@@ -71,8 +73,15 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     const { request, wanted } = await stateRequest(names, atEnd, reading);
     // In `wal grep`, the same flag selects. With a password, it is clearly meant as a login.
     const namesUser = /^[^:]+$/.test(String(this.parsedArguments.flags.user));
-    if (namesUser && request && !(await isEndpoint(nodeFs, String(request.location))))
-      terminal.error('Note: --user logs in, and selects no changes; "wal grep --user" does that\n');
+    if (
+      namesUser &&
+      this.parsedArguments.given.has('user') &&
+      request &&
+      !(await isEndpoint(nodeFs, String(request.location)))
+    )
+      throw badArguments('--user logs in, which files do not need, and selects no changes', {
+        hint: '"etcdkit wal grep --user" finds the requests of a user',
+      });
     const decoding = await decodeOptions(flags);
     const isForPerson = format === 'simple' && terminal.outIsTerminal === true;
     const layout = historyLayout(input, asked, wanted, isForPerson);
@@ -123,6 +132,8 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
       }
     }
     if (selection !== undefined) requireDecided(selection);
+    else if (summary.count === 0)
+      await requireKeyMeant({ ...input, name: 'history', argv: this.argv }, ['', '--prefix']);
     summary.requireMatch(names.join(' + ') || 'the cluster');
     requireDecrypted(decoding);
   }

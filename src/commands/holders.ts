@@ -1,4 +1,5 @@
 import { argumentBytes } from '../base/argument-bytes.js';
+import { requireNoShortfall } from '../base/shortfall.js';
 import { shownKey } from '../base/shown-key.js';
 import {
   decodeOptions,
@@ -10,14 +11,21 @@ import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { PREFIX_SWITCH } from '../cli/frame/args/grammar.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import { holdersNotes, holdersRecords, holdersTable } from '../cli/read/holders-report.js';
+import {
+  holdersNotes,
+  holdersRecords,
+  holdersShortfalls,
+  holdersTable,
+} from '../cli/read/holders-report.js';
 import { keyProgress } from '../cli/reading.js';
-import { misplacedSourceHint } from '../cli/sources/misplaced-source.js';
+import { requireKeyMeant } from '../cli/sources/key-or-source.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { findContests, participantsOf } from '../tools/read/holders.js';
+import { TimeDoubts } from '../tools/read/time-doubts.js';
+import { Completeness } from '../tools/sources/completeness.js';
 import { prefixRange } from '../tools/sources/source.js';
 import { pastRevision } from '../tools/sources/time/time-report.js';
 
@@ -61,8 +69,10 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
       // client of the lock `/lock` has a key `/lock/LEASE`, and a prefix such as `/lock/69` matches
       // only some of them, but all are needed to tell who holds the lock.
       source.liftScope();
+      const doubts = new TimeDoubts();
       const revision = await pastRevision(source, wanted, {
         decoding,
+        onEstimate: doubts.onEstimate,
         onNotice: noticesOn(terminal),
       });
       const onProgress = keyProgress(terminal, format);
@@ -84,9 +94,13 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
       } else if (found.encrypted === 0) {
         const which = typed === '' ? '' : ` whose name begins with ${shownKey(prefix)}`;
         terminal.error(`found no active lock or election${which}\n`);
-        terminal.error(misplacedSourceHint('holders', positionals));
       }
       for (const note of holdersNotes(found)) terminal.error(`${note}\n`);
+      if (participants.length === 0)
+        await requireKeyMeant({ ...input, name: 'holders', argv: this.argv });
+      const estimates = await doubts.shortfalls(source, { range: prefixRange(prefix) });
+      const { shortfalls } = await Completeness.of(source);
+      requireNoShortfall([...shortfalls, ...holdersShortfalls(found), ...estimates]);
     });
     requireDecrypted(decoding);
   }

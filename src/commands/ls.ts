@@ -10,9 +10,11 @@ import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { RECORD_FORMATS, recordFormatOf } from '../cli/output/key-records.js';
 import { levelPrinter } from '../cli/read/level-printer.js';
+import { requireNoV2Keys } from '../cli/read/v2-keys.js';
 import { keyProgress } from '../cli/reading.js';
-import { misplacedSourceHint } from '../cli/sources/misplaced-source.js';
+import { requireKeyMeant } from '../cli/sources/key-or-source.js';
 import { noticesOn } from '../cli/sources/named-source.js';
+import { printAnswer } from '../cli/sources/open-keys.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
@@ -82,11 +84,13 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
     });
     const which = since ? 'key that was written since then' : 'key';
     const emptyText = (revision: number): string =>
-      `no ${which} begins with ${shownKey(prefix)} at revision ${revision}\n${misplacedSourceHint('ls', positionals)}`;
-    await this.answer(
-      [request],
-      question,
-      levelPrinter(terminal, recordFormatOf(format), emptyText),
-    );
+      `no ${which} begins with ${shownKey(prefix)} at revision ${revision}\n`;
+    const printer = levelPrinter(terminal, recordFormatOf(format), emptyText);
+    await this.withSession(async (session) => {
+      const { entries } = await printAnswer(this.readerOf(session), [request], question, printer);
+      if (entries > 0) return;
+      await requireKeyMeant({ ...input, name: 'ls', argv: this.argv });
+      await requireNoV2Keys(session, request, typed);
+    });
   }
 }

@@ -1,15 +1,14 @@
-import { argumentBytes } from '../base/argument-bytes.js';
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { addKeysOfSource, DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
-import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
+import { prefixFlag } from '../cli/frame/args/grammar.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import type { Session } from '../cli/frame/connection/session.js';
 import { type Terminal, withErrorOutput } from '../cli/frame/terminal/terminal.js';
-import { SOURCE_NAME } from '../cli/sources/misplaced-source.js';
+import { requireInferredKey } from '../cli/read/inferred-key.js';
+import { keyOrSource } from '../cli/sources/key-or-source.js';
 import { namedSource } from '../cli/sources/named-source.js';
 import { chosenState, LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames } from '../cli/sources/state-request.js';
@@ -19,7 +18,7 @@ import { showFile } from '../cli/top/show-file.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { isEndpoint } from '../tools/sources/endpoint-text.js';
 import { requireNoBackups } from '../tools/sources/open/source-kind.js';
-import { ALL_KEYS, prefixRange } from '../tools/sources/source.js';
+import { ALL_KEYS } from '../tools/sources/source.js';
 
 const FLAGS = {
   interval: valueFlag('duration', '2s', 'refresh interval for a cluster'),
@@ -69,8 +68,8 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   }
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const lone = await lonePrefix(input);
-    const { key, rest } = lone === undefined ? chosenKeys(input) : { key: lone, rest: [] };
+    const keys = await keyOrSource(input);
+    const { key, rest } = keys;
     const flags = { ...input.flags, prefix: key };
     const [name, ...others] = sourceNames(flags.from, rest[0]);
     const isFile = name !== undefined && !(await isEndpoint(nodeFs, name));
@@ -104,30 +103,11 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       requireNoBackups(name ?? 'the cluster', state);
       const startsWithKeys = key !== '' || input.given.has('prefix');
       await this.withSession(async (session) => {
-        if (lone !== undefined) await requireKeys(session, lone);
+        await requireInferredKey({ session, terminal }, { ...keys, isPrefix: true });
         const shown = await session.at(name ?? '');
         await addKeysOfSource(input.flags, () => shown.decryptionKeys());
         await showCluster(display, shown, startsWithKeys);
       });
     }
   }
-}
-
-/** A lone argument names a source. But `/app/` is a prefix, as for `ls`, if no file has that name. */
-async function lonePrefix(input: ParsedArguments<typeof FLAGS>): Promise<string | undefined> {
-  const [word, surplus] = input.positionals;
-  if (word === undefined || surplus !== undefined || chosenKeys(input).key !== '') return undefined;
-  const mayBePrefix = word.endsWith(input.flags.separator) && !SOURCE_NAME.test(word);
-  return mayBePrefix && (await nodeFs.stat(word)) === undefined ? word : undefined;
-}
-
-/**
- * Keeps a mistyped directory from passing for a prefix without keys.
- * @throws CommandFailure
- */
-async function requireKeys(session: Session, prefix: string): Promise<void> {
-  const request = { ...prefixRange(argumentBytes(prefix)), countOnly: true, serializable: true };
-  const { count } = await (await session.client()).kv.range(request, session.deadline());
-  if (count > 0) return;
-  throw new CommandFailure(ExitCode.Io, `${prefix} is not a directory, and no key begins with it`);
 }

@@ -12,14 +12,16 @@ import { prometheusFlags } from '../cli/doctor/prometheus-flags.js';
 import { prometheusSource } from '../cli/doctor/prometheus-source.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
+import { prefixFlag } from '../cli/frame/args/grammar.js';
 import { periodOf, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import { CONNECTION_FLAGS } from '../cli/frame/catalog/global-flags.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { callFailure, type Session } from '../cli/frame/connection/session.js';
 import { abortedBySignals } from '../cli/frame/terminal/interruption.js';
+import { requireInferredKey } from '../cli/read/inferred-key.js';
 import { withProgress } from '../cli/reading.js';
+import { keyOrSource } from '../cli/sources/key-or-source.js';
 import { connectedRequest } from '../cli/sources/open-keys.js';
 import { chosenState, FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
@@ -96,7 +98,8 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
 
   protected override async execute(input: Input): Promise<void> {
     const { flags } = input;
-    const { key, rest } = chosenKeys(input);
+    const keys = await keyOrSource(input);
+    const { key, rest } = keys;
     const [argument, surplus] = rest;
     const names = sourceNames(flags.from, argument);
     if (surplus !== undefined) throw badArguments('ui shows one source at a time');
@@ -105,7 +108,9 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     const period = { since: since?.millis, until: until?.millis };
     const format = this.requireFormat();
     const namesSource =
-      names.length > 0 || ['context', ...CONNECTION_FLAGS].some((name) => input.given.has(name));
+      names.length > 0 ||
+      keys.isInferred ||
+      ['context', ...CONNECTION_FLAGS].some((name) => input.given.has(name));
     const logs = await this.#readLogs(flags.log, period, namesSource || flags.prometheus !== '');
     const pastOf = async (session?: Session): Promise<Past> => ({
       logs,
@@ -139,6 +144,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     };
     const locations = request ? [String(request.location), ...(request.others ?? [])] : [];
     await this.withSession(async (own) => {
+      await requireInferredKey({ session: own, terminal }, { ...keys, isPrefix: true });
       const named = await namedSources(own, locations, input.given);
       const past = await pastOf(named.session);
       await withSource(await connectedRequest(this.readerOf(own), asked), (opened) =>

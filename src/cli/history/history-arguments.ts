@@ -12,6 +12,7 @@ import { DECODE_FLAGS, MANAGED_FIELDS_FLAG } from '../decoding/decode-flags.js';
 import { keyRange } from '../etcdctl/kv/key-range.js';
 import { badArguments } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
+import { meansPrefix } from '../frame/args/key-or-prefix.js';
 import {
   type Period,
   periodOf,
@@ -145,7 +146,8 @@ function keyAndSource([key, source, surplus]: readonly string[], prefix: boolean
       hint: key === undefined ? '--since 10m or --fields shows the changes of all keys' : undefined,
     });
   }
-  return { range: keyRange(key, undefined, { prefix, 'from-key': false }), source };
+  const isPrefix = meansPrefix(key, prefix);
+  return { range: keyRange(key, undefined, { prefix: isPrefix, 'from-key': false }), source };
 }
 
 /** Reads the arguments `[SOURCE]`. The range is that of the empty prefix, which has all keys. */

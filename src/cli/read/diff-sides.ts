@@ -16,6 +16,7 @@ import { type ChosenState, chosenState, type StateFlags } from '../sources/sourc
 
 /** Matches a revision, which may follow the name of a source: `backup.db@17`. */
 const AT_REVISION = /^(?:(.*[^@])?@)?(\d+)$/s;
+const AT_TIME = /^(.*?)@(@?[^@]*)$/s;
 
 /** The sources that the user named, and one of their states. */
 export interface Side {
@@ -99,6 +100,11 @@ export async function withWalDirectories(
   return [withWal(left), withWal(right)];
 }
 
+/** Whether an argument has a revision or a time, and so is no key. */
+export function namesState(text: string): boolean {
+  return AT_REVISION.test(text) || isMoment(AT_TIME.exec(text)?.[2] ?? '');
+}
+
 /**
  * Parses the name of one state: a source (`backup.db`), a revision (`17`), or both
  * (`backup.db@17`). A time may stand after the `@` in place of the revision.
@@ -113,7 +119,7 @@ async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side
       state: { ...chosenState(flags, Number(revision)), revision: Number(revision) },
     };
   }
-  const [, place, time = ''] = /^(.*?)@(@?[^@]*)$/s.exec(text ?? '') ?? [];
+  const [, place, time = ''] = AT_TIME.exec(text ?? '') ?? [];
   // `backup@2026-01-31` may also be the name of a file. If that file exists, it is meant.
   if (!isMoment(time) || (await nodeFs.stat(`${place}@${time}`)) !== undefined) {
     return { names: namesOf(text), state: chosenState(flags) };

@@ -5,6 +5,7 @@
 
 import { counted } from '../../base/counted.js';
 import { plainJson, plainObject } from '../../base/plain-value.js';
+import type { Shortfall } from '../../base/shortfall.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
 import type { FoundContests, Participant } from '../../tools/read/holders.js';
 import { columns } from '../output/columns.js';
@@ -24,7 +25,7 @@ export function holdersRecords(
 }
 
 /** Returns the lines for stderr that say what the list does not show. */
-export function holdersNotes({ contests, encrypted, leased }: FoundContests): string[] {
+export function holdersNotes({ contests, leased }: FoundContests): string[] {
   const notes: string[] = [];
   if (leased !== undefined) {
     const example = leased === 'unknown' ? '' : `, such as ${shownKey(leased)},`;
@@ -33,12 +34,13 @@ export function holdersNotes({ contests, encrypted, leased }: FoundContests): st
   for (const { name, more } of contests) {
     if (more > 0) notes.push(`${shownKey(name)} has ${counted(more, 'more waiter')}`);
   }
-  if (encrypted > 0) {
-    notes.push(
-      `encrypted Leases that were not read: ${encrypted} (see --encryption-provider-config)`,
-    );
-  }
   return notes;
+}
+
+export function holdersShortfalls({ encrypted }: FoundContests): Shortfall[] {
+  const text = `${counted(encrypted, 'encrypted Lease was', 'encrypted Leases were')} not read`;
+  const hint = '--encryption-provider-config decrypts them';
+  return encrypted > 0 ? [{ kind: 'unread', text, hint }] : [];
 }
 
 function cellsOf(row: Participant): string[] {

@@ -1,6 +1,7 @@
-import { valueFlag } from '../../base/flags/declaration.js';
+import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { shownText } from '../../base/shown-key.js';
+import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
 import { badArguments } from '../../cli/exit.js';
 import { directoryUsageText } from '../../cli/files/directory-usage-report.js';
@@ -11,19 +12,23 @@ import {
 } from '../../cli/files/disk-usage-report.js';
 import { groupingOf } from '../../cli/files/grouping.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { chosenKeys, prefixFlag } from '../../cli/frame/args/grammar.js';
+import { prefixFlag } from '../../cli/frame/args/grammar.js';
 import { SourceCommand } from '../../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { withNamedObject } from '../../cli/kubernetes/named-object.js';
 import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
-import { databaseOnlyPath } from '../../cli/sources/database-only.js';
-import { sourceOptions } from '../../cli/sources/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
+import { requireInferredKey } from '../../cli/read/inferred-key.js';
+import { keyOrSource, type ResolvedKeys } from '../../cli/sources/key-or-source.js';
+import { noticesOn, sourceOptions } from '../../cli/sources/named-source.js';
+import { chosenState, FROM_FLAG, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
+import { sourceNames, stateRequest } from '../../cli/sources/state-request.js';
 import { nothingSelected, requireKnownKinds } from '../../tools/decoding/selection-matches.js';
 import { SelectionScan } from '../../tools/decoding/selection-scan.js';
 import { type DiskUsage, diskUsage } from '../../tools/files/keys/disk-usage.js';
 import { directoryUsage } from '../../tools/files/members/directory-usage.js';
+import { type HeldState, heldState } from '../../tools/sources/held-state.js';
 import { type Source, withSource } from '../../tools/sources/open/open-source.js';
+import { ALL_KEYS } from '../../tools/sources/source.js';
 
 /** The values of `--by`. */
 const GROUPINGS = ['prefix', 'kind', 'namespace', 'key'] as const;
@@ -40,12 +45,7 @@ const FLAGS = {
     },
   ),
   prefix: prefixFlag('count all keys that begin with the key'),
-  from: valueFlag(
-    'string',
-    '',
-    'read this snapshot, backups, data directory, endpoint or context:NAME (default: the cluster)',
-    { aliases: ['data-dir'] },
-  ),
+  ...FROM_FLAG,
   depth: valueFlag('uint', '2', 'number of key parts by which keys are grouped'),
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   limit: valueFlag(
@@ -63,7 +63,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
   static override summary =
     'Shows the disk usage of keys by prefix, and how much space can be freed';
   static override description =
-    'Shows for each prefix how many bytes are used by current values, by superseded values and by deleted keys, and how much space a defragmentation and a compaction would free. Reads a database file, a snapshot, a backup, a data directory, or a snapshot fetched from a running server. For a data directory, a terminal first shows what takes its space besides the database. `--by key` shows the 20 keys that take the most space with their history. With `--by kind` or `--by namespace` it shows which resources or namespaces of Kubernetes fill the database. --namespace, --kind and --name count only some Kubernetes objects.';
+    'Shows for each prefix how many bytes are used by current values, by superseded values and by deleted keys, and how much space a defragmentation and a compaction would free. Reads a database file, a snapshot, a backup, a data directory, or a snapshot fetched from a running server. Of several --from, it measures the one that has the latest state, or that of --rev or --time. For a data directory, a terminal first shows what takes its space besides the database. `--by key` shows the 20 keys that take the most space with their history. With `--by kind` or `--by namespace` it shows which resources or namespaces of Kubernetes fill the database. --namespace, --kind and --name count only some Kubernetes objects.';
   static override knownAs = [
     'df|size|usage|stats|bigkeys|count-objects',
     'memory usage|stats',
@@ -86,20 +86,21 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, given } = input;
     const { selection, positionals } = withNamedObject(selectionOf(flags), input.positionals);
-    const { key, rest } = chosenKeys({ ...input, positionals });
-    const [name, surplus] = given.has('from') ? [flags.from, ...rest] : rest;
-    if (surplus !== undefined) throw badArguments('data du reads one source');
+    const keys = await keyOrSource({ ...input, positionals }, 0, () => selection !== undefined);
+    const { key, rest } = keys;
+    if (rest.length > 1) throw badArguments('data du takes a key and an optional source');
+    const names = [...new Set(sourceNames(flags.from, rest[0]))];
     const format = this.requireFormat();
     const by = groupingOf(GROUPINGS, flags, given);
-    const source = sourceOptions({
-      terminal: this.terminal,
-      flags,
-      format,
-      state: chosenState(flags),
-    });
+    const { name, state } =
+      names.length > 1
+        ? await this.#heldState(names, flags)
+        : { name: names[0], state: chosenState(flags) };
+    const source = sourceOptions({ terminal: this.terminal, flags, format, state });
     const scan = selection && new SelectionScan(selection, await decodeOptions(flags));
     const measure = async (opened: Source): Promise<DiskUsage> => {
-      const path = await databaseOnlyPath(opened, this.terminal);
+      // What is only in a WAL takes no space in the database.
+      const path = await opened.path();
       const measuring = this.reading('adding up', (onProgress) =>
         diskUsage(nodeFs, path, {
           prefix: latin1(key),
@@ -116,7 +117,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
       return measuring;
     };
     const usage = await (name === undefined
-      ? this.#withCluster(source, measure)
+      ? this.#withCluster(source, keys, measure)
       : this.withAnySource({ ...source, location: name }, measure));
     if (scan !== undefined) {
       const selected = scan.result();
@@ -137,6 +138,19 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     await this.write(diskUsageSummary(usage));
   }
 
+  /** Sizes are those of one database. Of joined sources, it is the one with the chosen state. */
+  async #heldState(names: readonly string[], flags: FlagValues<typeof FLAGS>): Promise<HeldState> {
+    const { terminal, format } = this;
+    const { request, wanted } = await stateRequest(names, { terminal, flags, format });
+    let held: HeldState = { name: undefined, state: {} };
+    await this.withKeys([request], ALL_KEYS, async ([source]) => {
+      held = await heldState(source, wanted, { onNotice: noticesOn(terminal) });
+    });
+    const name = held.name ?? String(request?.location);
+    terminal.error(`measuring ${withoutUrlSecrets(name)}\n`);
+    return { ...held, name };
+  }
+
   /** Accounts for all bytes of a data directory, even if its database cannot be read. */
   async #printDirectory(name: string, measuring: Promise<DiskUsage>): Promise<void> {
     // The caller reports the failure.
@@ -149,9 +163,11 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
   /** Runs `work` with the cluster of `--endpoints` as the source, which is read as a snapshot. */
   #withCluster(
     options: ReturnType<typeof sourceOptions>,
+    keys: ResolvedKeys,
     work: (source: Source) => Promise<DiskUsage>,
   ): Promise<DiskUsage> {
     return this.withSession(async (session) => {
+      await requireInferredKey(this.readerOf(session), { ...keys, isPrefix: true });
       const location = { name: session.endpoints.join(), client: await session.client() };
       return withSource({ ...options, location, callOptions: () => session.deadline() }, work);
     });

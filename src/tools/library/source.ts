@@ -1,10 +1,12 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { RecoveryTarget } from '../../base/recovery-target.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import { withTlsFiles } from '../../client/tls-files.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { read } from '../read/read.js';
+import { TimeDoubts } from '../read/time-doubts.js';
 import type { Completeness } from '../sources/completeness.js';
 import { isEndpoint } from '../sources/endpoint-text.js';
 import * as open from '../sources/open/open-source.js';
@@ -32,7 +34,7 @@ export interface OpenOptions extends BackupAccess {
 export interface Source {
   readonly name: string;
   readonly revision: number;
-  /** Yields the keys in order. Throws at the end if a damaged file may have falsified them. */
+  /** Yields the keys in order. Throws at the end if they may be wrong, incomplete or out of date. */
   keys(): AsyncIterable<KeyValue>;
   /** Closes connections and files, and removes what was unpacked. */
   close(): Promise<void>;
@@ -58,23 +60,11 @@ export function partsOf(source: Source): SourceParts {
 }
 
 /**
- * Is called after keys or changes have been read, with the list of what the result may lack. Lesser
- * problems, such as a backup that could not be used, are only reported through `onNotice`.
- * @throws ToolError if the answer may be wrong or out of date
+ * Is called after keys or changes have been read.
+ * @throws ShortfallError if the answer may be wrong, incomplete or out of date
  */
-export function requireCurrent(
-  completeness: Completeness,
-  { onNotice }: Pick<OpenOptions, 'onNotice'>,
-): void {
-  completeness.refuse('damaged-file');
-  for (const line of completeness.texts(
-    'unusable-backup',
-    'missing-in-log',
-    'stale-database',
-    'unconfirmed',
-  ))
-    onNotice?.(line);
-  completeness.refuse('stale-end');
+export function requireCurrent({ shortfalls }: Completeness, _request?: unknown): void {
+  requireNoShortfall(shortfalls);
 }
 
 /**
@@ -126,7 +116,9 @@ export async function openSource(
     const keys = await opened.keys({ scope: range, onProgress: onRead });
     const moment = millis === undefined ? undefined : { millis };
     const choice = moment && (await RevisionChooser.of(keys, {}, moment)).state(moment);
-    if (choice?.estimate) onNotice?.(`Estimate: taking revision ${choice.low}; ${choice.estimate}`);
+    const doubts = new TimeDoubts();
+    if (choice?.estimate) doubts.onEstimate(choice);
+    requireNoShortfall(await doubts.shortfalls(keys, { range }));
     const parts = {
       ...(await stateOf(keys, choice?.low ?? state.revision)),
       prefix,
@@ -145,7 +137,7 @@ export async function openSource(
             answer: ([one]) => eachKey(one, { range, revision: parts.revision }),
           });
           yield* reading;
-          requireCurrent((await reading.result()).completeness, request);
+          requireCurrent((await reading.result()).completeness);
         } catch (error) {
           throw exportedError(parts.opened.named(error), signal);
         }

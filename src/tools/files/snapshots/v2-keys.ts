@@ -24,7 +24,15 @@ interface V2Node {
  * false if it does not serve that API at this endpoint.
  */
 export async function servesV2Keys(server: HttpServer, serverVersion: string): Promise<boolean> {
-  if (!/^3\.[0-5]\./.test(serverVersion)) return false;
+  return /^3\.[0-5]\./.test(serverVersion) && findsV2Keys(server, '');
+}
+
+/** Like {@link servesV2Keys}, for the keys with a prefix, and a server of any release. */
+export async function findsV2Keys(server: HttpServer, prefix: string): Promise<boolean> {
+  // The v2 API puts a slash before every key.
+  const start = prefix.replace(/^\/?/, '/');
+  const mayHavePrefix = ({ key = '/', dir }: V2Node): boolean =>
+    key.startsWith(start) || (dir === true && start.startsWith(`${key}/`));
   const { httpRequest } = await import('../../../client/http-request.js');
   const signal = AbortSignal.timeout(SEARCH_MILLIS);
   const directories = ['/'];
@@ -37,7 +45,9 @@ export async function servesV2Keys(server: HttpServer, serverVersion: string): P
     const { node, errorCode } = parsed(answer?.body ?? '');
     // The v2 API has users of its own. Somebody who has set them up has keys to protect.
     if (answer?.status === 401 && errorCode !== undefined) return true;
-    const children = Array.isArray(node?.nodes) ? (node.nodes as readonly V2Node[]) : [];
+    const children = Array.isArray(node?.nodes)
+      ? (node.nodes as readonly V2Node[]).filter(mayHavePrefix)
+      : [];
     if (children.some(({ dir }) => dir !== true)) return true;
     directories.push(...children.slice(0, MAX_DIRECTORIES).map(({ key }) => String(key)));
     if (directories.length > MAX_DIRECTORIES) return true;
