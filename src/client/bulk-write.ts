@@ -7,6 +7,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
 import type { CallOptions } from './caller.js';
 import type { KvClient } from './kv-client.js';
 import type { LeaseClient } from './lease-client.js';
@@ -62,6 +63,11 @@ export interface BulkWriteOptions {
   readonly supplyLease?: ((id: bigint) => Promise<boolean>) | undefined;
   /** Whether to only determine the results, without writing anything. Default: false. */
   readonly isDryRun?: boolean | undefined;
+  /**
+   * Whether a dry run only reads the keys, and compares them here. That adds nothing to the server's
+   * log, but does not find out which values are too large. Default: false.
+   */
+  readonly onlyReads?: boolean | undefined;
   /** Returns the options of a call that starts now. */
   readonly callOptions?: (() => CallOptions) | undefined;
 }
@@ -115,9 +121,8 @@ class BulkWriter {
     await this.#askForLeases(batch, false);
     const leased = batch.map((write) => this.#withLease(write));
     const sent = leased.filter((write) => write !== undefined);
-    const only = sent.length === 1 ? sent[0] : undefined;
     try {
-      const { results, revision } = await (only ? this.#sendOne(only, nests) : this.#send(sent));
+      const { results, revision } = await this.#sendAll(sent, nests);
       return batch.map((write, index) => {
         if (leased[index] === undefined) return { write, result: 'no-lease', revision };
         return { write, result: 'newer', revision, ...results.shift() };
@@ -144,6 +149,28 @@ class BulkWriter {
     });
   }
 
+  #sendAll(writes: readonly ConditionalWrite[], nests: boolean): Promise<Sent> {
+    if (this.#options.isDryRun && this.#options.onlyReads) return this.#compare(writes);
+    const only = writes.length === 1 ? writes[0] : undefined;
+    return only ? this.#sendOne(only, nests) : this.#send(writes);
+  }
+
+  async #compare(writes: readonly ConditionalWrite[]): Promise<Sent> {
+    const success = writes.map(({ key }) => operation.range({ key }));
+    const { header, responses } = await this.#txn({ success });
+    const results = writes.map((write, index): OperationResult => {
+      const response = responses[index]?.response;
+      const found = response?.$case === 'responseRange' ? response.value.kvs[0] : undefined;
+      if (hasContent(found, write)) return { result: 'unchanged' };
+      const { notAfter = Infinity, isExact } = write;
+      const revision = found?.modRevision ?? 0;
+      const isGuarded =
+        isExact && notAfter < Infinity ? revision !== notAfter : revision > notAfter;
+      return isGuarded ? { result: 'newer' } : { result: 'written', exists: found !== undefined };
+    });
+    return { results, revision: header?.revision ?? 0 };
+  }
+
   async #sendOne(write: ConditionalWrite, nests: boolean): Promise<Sent> {
     const { isDryRun = false } = this.#options;
     // A nested dry run has the value only once, and so finds out whether it fits.
@@ -165,8 +192,7 @@ class BulkWriter {
 
   /** Sends the value only once, with one operation in each branch, and compares it here. */
   async #sendFlat(write: ConditionalWrite, isDryRun: boolean): Promise<Sent> {
-    const { key, content } = write;
-    const read = operation.range({ key });
+    const read = operation.range({ key: write.key });
     const { header, succeeded, responses } = await this.#txn({
       compare: guardOf(write),
       success: [isDryRun ? read : changeOf(write)],
@@ -174,12 +200,7 @@ class BulkWriter {
     });
     const response = responses[0]?.response;
     let isSame = response?.$case === 'responseDeleteRange' && response.value.deleted === 0;
-    if (response?.$case === 'responseRange') {
-      const [found] = response.value.kvs;
-      isSame = found
-        ? found.lease === content?.lease && found.value.equals(content.value)
-        : !content;
-    }
+    if (response?.$case === 'responseRange') isSame = hasContent(response.value.kvs[0], write);
     const result = isSame ? 'unchanged' : succeeded ? 'written' : 'newer';
     return { results: [{ result, exists: existsIn(responses) }], revision: header?.revision ?? 0 };
   }
@@ -229,6 +250,10 @@ class BulkWriter {
 function quotaProbe(writes: readonly ConditionalWrite[]): RequestOp[] {
   const key = writes.find(({ content }) => content !== undefined)?.key;
   return key === undefined ? [] : [operation.put({ key })];
+}
+
+function hasContent(found: KeyValue | undefined, { content }: ConditionalWrite): boolean {
+  return found ? found.lease === content?.lease && found.value.equals(content.value) : !content;
 }
 
 function sizeOf({ key, content }: ConditionalWrite): number {

@@ -7,11 +7,12 @@ import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { COPY_FLAGS, copyNames, runCopy } from '../cli/write/copy-command.js';
-import { writeTarget } from '../cli/write/write-target.js';
+import { INCOMPLETE_FLAG, writeTarget } from '../cli/write/write-target.js';
 import { requireKnownKey } from '../tools/sources/gaps.js';
 
 const FLAGS = {
   ...COPY_FLAGS,
+  ...INCOMPLETE_FLAG,
   ...FROM_FLAG,
   ...SOURCE_FLAGS,
   ...LOG_FLAGS,
@@ -22,7 +23,7 @@ const FLAGS = {
 export default class Cp extends SourceCommand<typeof FLAGS> {
   static override summary = 'Copies a key, or all keys with a prefix';
   static override description =
-    'The copies get the values and leases of the originals. A key that is copied to a name that ends with "/" keeps its last part. With --from or --to, the new name may be left out. If a target key exists with a different value, nothing is written. If the command is interrupted, you can run it again. The exit code is 7 if another client changed a copy meanwhile, or the target lacks a lease.';
+    'The copies get the values and leases of the originals. A prefix has --prefix or ends with "/". A key that is copied to a name that ends with "/" keeps its last part. With --from or --to, the new name may be left out. If a target key exists with a different value, or the target lacks a lease, nothing is written. If the command is interrupted, you can run it again. The exit code is 7 if a key is not copied.';
   static override knownAs = [
     'copy|duplicate KEY NEW_KEY',
     'cp|copy FOLDER NEW_FOLDER -r|-R|--recursive => FOLDER NEW_FOLDER --prefix',
@@ -42,13 +43,16 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, given } = input;
     const { terminal } = this;
-    const names = copyNames(input, terminal);
+    const names = copyNames('cp', input, terminal);
     const format = this.requireFormat();
     const { request, wanted } = await stateRequest(flags.from, { terminal, flags, format });
     // A copy of the cluster's own present keys needs no second source.
     const isLocal =
       !names.place && !['from', 'rev', 'time', 'timeline'].some((name) => given.has(name));
-    const scope = keyRange(input.positionals[0] ?? '', undefined, { ...flags, 'from-key': false });
+    const scope = keyRange(input.positionals[0] ?? '', undefined, {
+      prefix: names.isPrefix,
+      'from-key': false,
+    });
     await this.withKeys(isLocal ? [] : [request], scope, async ([source], session) => {
       const named = { given, flags: { ...flags, to: names.place } };
       const target = await writeTarget(await session.at(names.place), named, terminal);

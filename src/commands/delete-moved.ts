@@ -1,5 +1,6 @@
 import { counted } from '../base/counted.js';
 import { type StandbyClient, standbyClient } from '../cli/cluster/standby-client.js';
+import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { noArguments } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { CONFIRM_FLAGS } from '../cli/frame/args/grammar.js';
@@ -8,7 +9,7 @@ import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { agrees } from '../cli/frame/terminal/prompt.js';
 import { standbySourceText } from '../cli/output/standby-text.js';
 import { FOLLOW_METHODS } from '../protocol/proto/follow-methods.js';
-import { deleteMovedKeys } from '../tools/cluster/moving/delete-moved.js';
+import { deleteMovedKeys, refuseConflict } from '../tools/cluster/moving/delete-moved.js';
 
 /**
  * `delete-moved`, which only etcdkit has: the last step of moving keys to a new cluster. After
@@ -30,7 +31,12 @@ export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
     const asJson = this.requireFormat() === 'json';
     const { terminal } = this;
     await this.withSession(async (session) => {
-      const { call, status } = await standbyClient(session);
+      const { call: plainCall, status } = await standbyClient(session);
+      const call: StandbyClient['call'] = (method, request) =>
+        plainCall(method, request).catch((error: unknown) => {
+          if (status.phase === 'promoted') refuseConflict(error);
+          throw error;
+        });
       const { keys } = await call(FOLLOW_METHODS.deleteAtSource, { dryRun: true });
       if (!asJson)
         terminal.out(
@@ -42,7 +48,10 @@ export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
       const deleted = isWanted ? await this.#deleteAll(call) : 0;
       if (asJson) terminal.out(`${JSON.stringify({ keys, deleted })}\n`);
       else if (isWanted) terminal.out(`Deleted ${counted(deleted, 'key')} at the source.\n`);
-      else if (!input.flags['dry-run']) terminal.out('Nothing was changed. --yes deletes them.\n');
+      if (isWanted || input.flags['dry-run'] || keys === 0) return;
+      throw new CommandFailure(ExitCode.Error, 'nothing was changed', {
+        hint: '--yes deletes them without asking',
+      });
     });
   }
 

@@ -13,7 +13,6 @@ import { agrees } from '../cli/frame/terminal/prompt.js';
 import { OBJECT_WRITE_FLAGS } from '../cli/kubernetes/restore-flags.js';
 import { contentDiff } from '../cli/output/change-text.js';
 import { Draft } from '../cli/write/draft.js';
-import { requireWritten } from '../cli/write/write-exit.js';
 import { outcomeLine, printReport, runWrite } from '../cli/write/write-keys.js';
 import { type WriteTarget, writeTarget } from '../cli/write/write-target.js';
 import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
@@ -36,6 +35,9 @@ const NOT_WRITTEN = {
   newer: 'was changed or deleted while you edited it',
   'too-large': 'would be too large for the server',
 };
+
+const REPEAT = 'repeat the command to edit the key as it is now';
+const REMEDIES = { keepsExisting: REPEAT, skipsLostLeases: REPEAT };
 
 /** `edit`, which only etcdkit has: changes a value in the user's editor. */
 export default class Edit extends ClientCommand<typeof FLAGS> {
@@ -141,7 +143,7 @@ async function replace(
     return '';
   };
   const write = (writer: Writer) => writer.keys([{ writes }], NOT_WRITTEN);
-  const report = await runWrite({ write }, { ...target, lineOf });
+  const report = await runWrite({ write }, { ...target, lineOf, remedies: REMEDIES });
   await printReport(report, { lines, fields: {} }, target);
-  await requireWritten(report, 'edit');
+  report.requireComplete();
 }

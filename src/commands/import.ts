@@ -6,16 +6,17 @@ import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { OBJECT_WRITE_FLAGS } from '../cli/kubernetes/restore-flags.js';
 import { withImportPlan } from '../cli/write/import-file.js';
-import { requireWritten } from '../cli/write/write-exit.js';
 import { countsSummary, printReport, runWrite } from '../cli/write/write-keys.js';
-import { WRITE_FLAGS, writeTarget } from '../cli/write/write-target.js';
+import { SKIP_FLAGS, WRITE_FLAGS, writeTarget } from '../cli/write/write-target.js';
 import type { RecordOptions } from '../tools/write/import/record-decoder.js';
 import type { ImportOptions } from '../tools/write/import-plan.js';
+import { FLAG_REMEDIES } from '../tools/write/write-shortfalls.js';
 
 const ENCODINGS = ['text', 'base64'] as const;
 
 const FLAGS = {
   ...WRITE_FLAGS,
+  ...SKIP_FLAGS,
   ...OBJECT_WRITE_FLAGS,
   overwrite: boolFlag('also replace keys that exist with another value'),
   'same-cluster': boolFlag(
@@ -36,7 +37,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Import extends ClientCommand<typeof FLAGS> {
   static override summary = 'Imports keys from a JSON, YAML or CSV file';
   static override description =
-    'Writes the keys of a file that "get" (-w json, jsonl, yaml or csv), "del --save-to", "diff -w jsonl" or "consul kv export" has written, or of a plain map of keys to values in JSON or YAML. Numbers are stored as they are written. A key that exists keeps its value, unless --overwrite or --same-cluster is set. Nothing is written if the file is incomplete or ambiguous. If the command is interrupted, you can run it again. "-" reads from stdin.';
+    'Writes the keys of a file that "get" (-w json, jsonl, yaml or csv), "del --save-to", "diff -w jsonl" or "consul kv export" has written, or of a plain map of keys to values in JSON or YAML. Numbers are stored as they are written. Nothing is written if the file is empty, incomplete or ambiguous. Nor is anything written if a key exists with another value or its lease is gone, unless a flag decides that. If the command is interrupted, you can run it again. "-" reads from stdin.';
   static override knownAs = [
     'load|seed FILE',
     'apply|replace FILE => FILE --overwrite',
@@ -67,18 +68,20 @@ export default class Import extends ClientCommand<typeof FLAGS> {
           this.parsedArguments,
           terminal,
         );
-        const report = await runWrite(plan, target);
+        const report = await runWrite(plan, {
+          ...target,
+          remedies: replaces === 'nothing' ? REMEDIES : {},
+        });
         await printReport(report, countsSummary(report, 'written'), target);
-        if (replaces === 'nothing' && report.count('newer') > 0 && !target.isJson)
-          terminal.error(KEPT_NOTE);
-        await requireWritten(report, 'import');
+        report.requireComplete();
       }),
     );
   }
 }
 
-const KEPT_NOTE =
-  'Keys that exist with another value count as changed, because the file may come from another cluster. If it comes from this one, set --same-cluster.\n';
+const REMEDIES = {
+  keepsExisting: `${FLAG_REMEDIES.keepsExisting}; if the file comes from this cluster, --same-cluster replaces those that have not changed since`,
+};
 
 function replacedKeys(flags: Input['flags']): ImportOptions['replaces'] {
   if (flags.overwrite) return 'all';

@@ -31,7 +31,7 @@ import { chooseUndeletion, requireLatestState } from '../tools/write/undelete-ch
 export default class Undelete extends SourceCommand<typeof UNDELETE_FLAGS> {
   static override summary = 'Restores deleted keys or Kubernetes objects';
   static override description =
-    'Restores the keys that existed at --rev or --time and are gone now, with the values and leases they had then. A key is taken as a prefix, unless --exact is set. Without a revision or time, reverts the last deletion of the key, or reads the latest state of a single --from; if that is from after the deletion, its history and older backups are searched. Keys that exist now keep their content, unless --overwrite is set. Reports what else was deleted in the same action. If the command is interrupted, you can run it again. --since restores everything that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects are restored with their UIDs and their dependents, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
+    'Restores the keys that existed at --rev or --time and are gone now, with the values and leases they had then. A key means that key; a prefix has --prefix or ends with "/". Without a revision or time, reverts the last deletion of the key, or reads the latest state of a single --from; if that is from after the deletion, its history and older backups are searched. If a key exists with other content, a lease is gone or the source is incomplete, nothing is written, unless a flag decides that. Reports what else was deleted in the same action. If the command is interrupted, you can run it again. --since restores everything that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects are restored with their UIDs and their dependents, in an order that running controllers accept. The exit code is 1 if nothing matches, and 7 if a key or an object is not back.';
   static override knownAs = [
     'restore|recover|unrm|undel|resurrect [KEY] => KEY # To restore a deleted key',
     'restore|recover|undelete KIND NAME => --kind KIND --name NAME',
@@ -69,7 +69,7 @@ export default class Undelete extends SourceCommand<typeof UNDELETE_FLAGS> {
     const { flags } = input;
     const { terminal } = this;
     const asked = undeleteArguments(input);
-    const { selection, location, period, bareKey } = asked;
+    const { selection, location, period } = asked;
     const format = this.requireFormat();
     const searchesHistory = period.since !== undefined || isLatest(chosenState(flags));
     const { request: named, wanted } = await stateRequest(
@@ -99,10 +99,9 @@ export default class Undelete extends SourceCommand<typeof UNDELETE_FLAGS> {
           source,
           range,
           wanted,
-          isBare: bareKey !== undefined,
           onNotice: noticesOn(terminal),
         });
-        const report = await runUndelete(choice, { source, range, selection, bareKey }, target);
+        const report = await runUndelete(choice, { source, range, selection }, target);
         if (report.written === 0) await ifNothingFound();
       } catch (error) {
         if (error instanceof NoChangeError) await ifNothingFound();

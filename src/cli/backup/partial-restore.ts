@@ -27,7 +27,6 @@ import {
   objectsJson,
   restoreSelection,
 } from '../write/restore-objects.js';
-import { requireWritten } from '../write/write-exit.js';
 import { keyCount, outcomeLine, printReport, runWrite, type Summary } from '../write/write-keys.js';
 import { type WriteTarget, writeTarget } from '../write/write-target.js';
 import type { BackupRestoreFlags } from './restore-flags.js';
@@ -130,9 +129,7 @@ async function putBackRange(
   const summary = await showPlan(plan, target);
   await requireSound(backup);
   const report = await writeAndReport(plan, summary, lostLeases === 'grant', target);
-  // The backup's leases are read only while keys are written, so damage to them shows only now.
-  await requireSound(backup);
-  await requireWritten(report, 'restore');
+  report.requireComplete();
 }
 
 /**
@@ -150,6 +147,7 @@ async function writeAndReport(
   const keysResult = (report: WriteReport) =>
     isDryRun ? { lines: [], fields: { summary } } : resultOf(report);
   const listeners = objectListeners(target, true);
+  let isFirstPlan = true;
   const report = await runWrite(plan, {
     ...target,
     ...listeners,
@@ -158,9 +156,10 @@ async function writeAndReport(
       write(outcomes.map((each) => lineOf(each, isJson, grantsLeases)).join('')),
     async beforeObjects(planned, soFar) {
       const { lines, fields } = keysResult(soFar);
-      if (soFar.objects.length === 0) {
+      if (isFirstPlan) {
         for (const line of isJson ? [JSON.stringify(fields)] : lines) await write(`${line}\n`);
       }
+      isFirstPlan = false;
       await listeners.beforeObjects?.(planned, soFar);
     },
   });

@@ -4,12 +4,10 @@ import type { PlainObject } from '../../base/plain-value.js';
 import { shownText } from '../../base/shown-key.js';
 import {
   CHANGED,
-  EXISTS_AGAIN,
   type Finding,
   type RestorePlan,
 } from '../../tools/kubernetes/objects/object-restore-plan.js';
 import type { RestoreResult } from '../../tools/kubernetes/objects/object-writer.js';
-import { unmetDependencies } from '../../tools/kubernetes/objects/restore-objects.js';
 import {
   countsOf,
   MAX_NAMED,
@@ -101,29 +99,6 @@ export function namespacesWarning(plan: RestorePlan): string {
   const list = `${shown.join(', ')}${names.length > MAX_NAMED ? ', ...' : ''}`;
   const count = counted(names.length, 'Kubernetes namespace');
   return `Warning: these keys touch ${count} (${list}), and include what was deleted on purpose; --namespace, --kind and --name select objects\n`;
-}
-
-/** Returns advice if objects are needed that were not selected. */
-export function dependenciesHint(plans: readonly RestorePlan[]): string | undefined {
-  if (plans.every((plan) => unmetDependencies(plan).length === 0)) return undefined;
-  return 'to restore what is needed too, repeat the command with --with-dependencies';
-}
-
-/** Returns advice on what to do next, when a restore could not bring back all objects. */
-export function incompleteHint(plans: readonly RestorePlan[]): string {
-  const next =
-    dependenciesHint(plans) ??
-    'remove the causes and repeat the command; it keeps what is already there';
-  const displaced = plans.flatMap(({ refused }) =>
-    refused.filter(({ reason }) => reason === EXISTS_AGAIN),
-  );
-  const [revision, other] = new Set(displaced.map(({ object }) => object.revision));
-  if (revision === undefined) return next;
-  // Some objects were refused because a new object has taken their name. The user may delete the
-  // new one and repeat the command. Without `--rev`, the command would then undo the last deletion,
-  // which is that of the new object, so the hint names the flag.
-  const flag = other === undefined ? `--rev ${revision}` : '--rev';
-  return `${next}\n--overwrite replaces an object that exists again; if you delete it instead, repeat the command with ${flag}, or the new object may come back\ndeleting an object also deletes what it owns or contains, and may erase the volumes of such claims`;
 }
 
 /** Returns the report in the form that `-w json` prints. */

@@ -4,6 +4,7 @@ import { shellWord } from '../../base/shell-word.js';
 import { type Action, JOINED_BY_TIME_NOTE, runsText } from '../../tools/write/actions/action.js';
 import { OBSTACLES, type Obstacle } from '../../tools/write/actions/taken-back.js';
 import { revertWords } from '../../tools/write/undo.js';
+import { meansPrefix } from '../frame/args/key-or-prefix.js';
 import type { Change, Span, TakeBack } from './page/api.js';
 
 /*
@@ -80,7 +81,8 @@ export function inCluster(target: Target, sources: readonly string[]): TakeBackC
     },
     ofSpan(prefix, { from, to }, namespace) {
       const selection = namespace ? [`--namespace=${namespace}`] : prefix ? [] : ['--all-keys'];
-      const keys = [...selection, ...(prefix ? operand(prefix) : [])];
+      const prefixFlag = prefix === '' || meansPrefix(prefix, false) ? [] : ['--prefix'];
+      const keys = [...selection, ...prefixFlag, ...(prefix ? operand(prefix) : [])];
       const flags = [`--start-rev=${from}`, `--end-rev=${to}`, ...connection()];
       return takeBack(prefix, 'It shows its plan and asks first:', [
         ...program,

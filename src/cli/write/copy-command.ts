@@ -5,9 +5,10 @@ import { contextNameIn } from '../../tools/sources/endpoint-text.js';
 import { type CopyOptions, planCopy } from '../../tools/write/copy-keys.js';
 import { badArguments } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
+import { meansPrefix } from '../frame/args/key-or-prefix.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { keyProgress } from '../reading.js';
-import { requireWritten } from './write-exit.js';
+import { lineOfReading } from './other-reading.js';
 import { keyCount, printReport, runWrite } from './write-keys.js';
 import { WRITE_FLAGS, type WriteTarget } from './write-target.js';
 
@@ -21,7 +22,9 @@ export const COPY_FLAGS = {
   ...WRITE_FLAGS,
   prefix: boolFlag('select all keys that begin with the first argument, and replace that part'),
   overwrite: boolFlag('replace keys that exist with another value or lease'),
-  force: boolFlag('include Kubernetes objects, although their names stay as they are'),
+  force: boolFlag(
+    'include Kubernetes objects, although their names stay as they are; accept a new name that looks mistaken',
+  ),
   'with-leases': boolFlag('grant the leases that the target lacks'),
 };
 
@@ -30,7 +33,14 @@ export const COPY_FLAGS = {
  * user who writes one in place of the new key has probably meant `--to`. `user:123` does not match.
  */
 const LIKE_A_CLUSTER =
-  /^(context:|(https?|unixs?):\/\/|(localhost|[\d.]{7,}|\[.+\]):\d+|[^/]+:2379$)/;
+  /^(context:|(https?|unixs?):\/\/|(localhost|[\d.]{7,}|\[.+\]|[\w-]+(\.[\w-]+)+):\d+|[^/]+:2379$)/;
+
+const REMEDIES = {
+  keepsExisting:
+    'look at those keys, stop the clients that change them, and repeat the command; --overwrite replaces the copies',
+  skipsLostLeases:
+    '--with-leases grants the leases, and --without-leases writes the keys without them',
+};
 
 interface CopyNames extends Pick<CopyOptions, 'from' | 'to' | 'isPrefix' | 'allowsObjects'> {
   /** The value of `--to`, or the context that stands in place of the second key. */
@@ -38,10 +48,11 @@ interface CopyNames extends Pick<CopyOptions, 'from' | 'to' | 'isPrefix' | 'allo
 }
 
 /**
- * Returns the old and the new name, and warns of arguments that are probably mistaken.
- * @throws CommandFailure
+ * Returns the old and the new name.
+ * @throws CommandFailure, also if the new name is probably mistaken
  */
 export function copyNames(
+  command: 'cp' | 'mv',
   input: ParsedArguments<typeof COPY_FLAGS>,
   terminal: Terminal,
 ): CopyNames {
@@ -55,21 +66,31 @@ export function copyNames(
   if (flags['with-leases'] && flags['without-leases'])
     throw badArguments('--with-leases cannot be used with --without-leases');
   const shown = (key: string): string => shownKey(argumentBytes(key));
+  const isPrefix = meansPrefix(from, flags.prefix);
   let [to, place] = [second ?? from, flags.to];
+  const line = (keys: readonly string[], ...added: string[]): string =>
+    `  ${lineOfReading(command, COPY_FLAGS, input, { positionals: keys, added })}`;
+  const refusal = (doubt: string, likely: string) =>
+    badArguments(`${doubt}. Nothing was changed.`, {
+      hint: `${likely}\nTo take the name as it is:\n${line(positionals, '--force')}`,
+    });
   if (place === '' && LIKE_A_CLUSTER.test(to) && !LIKE_A_CLUSTER.test(from)) {
     if (contextNameIn(to) !== undefined) [to, place] = [from, to];
-    else terminal.error(`Warning: ${shown(to)} is taken as a key; --to names another cluster\n`);
+    else if (!flags.force) {
+      const likely = `To write to that cluster:\n${line([from], `--to=${to}`)}`;
+      throw refusal(`${shown(to)} could be a key or a cluster`, likely);
+    }
   }
-  if (flags.prefix && from.endsWith('/') !== to.endsWith('/')) {
-    terminal.error(
-      `Warning: only one prefix ends with "/", so ${shown(`${from}x`)} becomes ${shown(`${to}x`)}\n`,
-    );
-  } else if (to.endsWith('/') && !from.endsWith('/')) {
+  if (isPrefix && from !== '' && from.endsWith('/') !== to.endsWith('/')) {
+    const doubt = `only one prefix ends with "/", so ${shown(`${from}x`)} would become ${shown(`${to}x`)}`;
+    const folders = [from, to].map((name) => name.replace(/\/?$/, '/'));
+    if (!flags.force) throw refusal(doubt, `To keep the slash:\n${line(folders)}`);
+  } else if (!isPrefix && to.endsWith('/')) {
     to += from.slice(from.lastIndexOf('/') + 1);
     terminal.error(`The new name is ${shown(to)}\n`);
   }
   const keys = { from: argumentBytes(from), to: argumentBytes(to) };
-  return { ...keys, place, isPrefix: flags.prefix, allowsObjects: flags.force };
+  return { ...keys, place, isPrefix, allowsObjects: flags.force };
 }
 
 /** @throws CommandFailure, also if a key was not copied or renamed */
@@ -80,11 +101,16 @@ export async function runCopy(
   const { terminal, isJson, isDryRun } = target;
   const onProgress = keyProgress(terminal, isJson ? 'json' : 'simple');
   const plan = await planCopy({ ...target, ...request, onProgress });
-  const report = await runWrite(plan, target);
+  const report = await runWrite(plan, {
+    ...target,
+    remedies: REMEDIES,
+    // If a lease ends during a copy within one cluster, the original has gone with it.
+    skipsLostLeases: request.source === undefined,
+  });
   const { copied, deleted } = plan.done;
   const verb = `${isDryRun ? 'would be ' : ''}${deleted === undefined ? 'copied' : 'renamed'}`;
   const lines = [`${keyCount(deleted ?? copied)} ${verb}`];
   await printReport(report, { lines, fields: { copied, deleted: deleted ?? 0 } }, target);
   if (request.deletesOriginals && deleted === undefined) terminal.error('No old key is deleted.\n');
-  await requireWritten(report, request.source ? 'copy from elsewhere' : 'copy');
+  report.requireComplete();
 }

@@ -10,7 +10,6 @@ import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { withRepeatableInput } from './repeatable-input.js';
-import { requireWritten } from './write-exit.js';
 import { runWrite } from './write-keys.js';
 
 /*
@@ -48,9 +47,7 @@ export function seedKeys(path: string, client: Client, terminal: Terminal): Prom
     { replaces: 'nothing', dropsLostLeases: true },
     async (plan) => {
       const report = await runWrite(plan, { client, terminal });
-      await requireWritten(report, 'import');
-      if (report.written === 0)
-        terminal.error(`Warning: ${path} has no keys, so etcd starts empty\n`);
+      report.requireComplete();
     },
   );
 }

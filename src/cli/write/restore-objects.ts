@@ -1,12 +1,15 @@
 import { formatGoDuration } from '../../base/go-format.js';
 import type { PlainValue } from '../../base/plain-value.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { Shortfall } from '../../base/shortfall.js';
+import { shownText } from '../../base/shown-key.js';
+import type { Selection } from '../../tools/decoding/object-selector.js';
 import {
   type ObjectRestoreOptions,
   planSelection,
   type SelectedRestore,
+  type SourcedPlan,
 } from '../../tools/kubernetes/objects/restore-objects.js';
-import { mayLackKeys } from '../../tools/sources/completeness.js';
 import { keyAt } from '../../tools/sources/source.js';
 import { objectsCoverage } from '../../tools/write/actions/coverage.js';
 import type { ApplyOptions } from '../../tools/write/apply-plan.js';
@@ -19,9 +22,7 @@ import {
   reportObject,
   resultText,
 } from '../kubernetes/restore-report.js';
-import { requireDecided } from '../kubernetes/selection-flags.js';
 import { canOffer, offerLeftOut, tellLeftOut } from './left-out.js';
-import { requireWritten } from './write-exit.js';
 import { printReport, runWrite } from './write-keys.js';
 import type { WriteTarget } from './write-target.js';
 
@@ -43,11 +44,6 @@ export async function restoreSelection(
   undeleteWhole?: (runs: readonly RevisionRun[]) => Promise<WriteReport>,
 ): Promise<WriteReport> {
   const planned = await planSelection(request, objectOptions(target), target.decoding);
-  if (planned.hiddenCount > 0) {
-    target.terminal.error(
-      `Warning: the selected objects may own deleted objects that are encrypted (${planned.hiddenCount}); --encryption-provider-config shows their owners\n`,
-    );
-  }
   const { source } = request;
   const selected = {
     source,
@@ -61,17 +57,36 @@ export async function restoreSelection(
   const whole = isOffered && undeleteWhole ? await offerLeftOut(selected, target) : undefined;
   if (whole && undeleteWhole) return undeleteWhole(whole);
   const run = { ...target, ...objectListeners(target) };
-  const report = await runWrite({ write: (writer) => writer.objects(planned) }, run);
   await forgetPresentUndecided(request, target);
-  const hasUndecided = Boolean(request.selection.content?.undecided?.size);
-  report.mayLackKeys = hasUndecided || mayLackKeys(request.source);
+  const shortfalls = [...undecidedShortfalls(request.selection), ...hiddenShortfalls(planned)];
+  const report = await runWrite(
+    { source, shortfalls, write: (writer) => writer.objects(planned) },
+    run,
+  );
   const done = doneText(report, target);
   const [fields = {}] = report.objects.map(reportObject);
   await printReport(report, { lines: [`${objectCount(report.written)} ${done}`], fields }, target);
   if (!isOffered && undeleteWhole) await tellLeftOut(selected, target);
-  await requireWritten(report, 'undelete');
-  requireDecided(request.selection);
+  report.requireComplete();
   return report;
+}
+
+/** Names the encrypted objects that a selection by labels could neither take nor rule out. */
+export function undecidedShortfalls({ content }: Selection): Shortfall[] {
+  const [first, ...others] = content?.undecided ?? [];
+  if (first === undefined) return [];
+  const which = `${shownText(first)}${others.length > 0 ? ` and ${others.length} more` : ''}`;
+  const hint =
+    '--encryption-provider-config decrypts them; --kind and --name select objects without reading them';
+  return [
+    { kind: 'unread', text: `encrypted objects may belong to the selection: ${which}`, hint },
+  ];
+}
+
+function hiddenShortfalls({ hiddenCount }: SourcedPlan): Shortfall[] {
+  if (hiddenCount === 0) return [];
+  const text = `the selected objects may own deleted objects that are encrypted (${hiddenCount})`;
+  return [{ kind: 'unread', text, hint: '--encryption-provider-config shows their owners' }];
 }
 
 /**

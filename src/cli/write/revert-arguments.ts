@@ -1,21 +1,22 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import type { SourceRange } from '../../tools/sources/source.js';
-import type { WantedChanges } from '../../tools/write/revert-choice.js';
+import type { DoubtfulSpanError, WantedChanges } from '../../tools/write/revert-choice.js';
 import type { SpanEnds } from '../../tools/write/runs-between.js';
 import { joinedRuns, type RevisionRun } from '../../tools/write/touched-keys.js';
 import { keyRange } from '../etcdctl/kv/key-range.js';
-import { badArguments } from '../exit.js';
+import { badArguments, type CommandFailure } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 import { PREFIX_SWITCH } from '../frame/args/grammar.js';
+import { meansPrefix } from '../frame/args/key-or-prefix.js';
 import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../frame/args/time-flags.js';
 import { withNamedObject } from '../kubernetes/named-object.js';
 import { OBJECT_RESTORE_FLAGS } from '../kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionOf } from '../kubernetes/selection-flags.js';
 import { FROM_FLAG, TIMELINE_FLAG, UNPACK_FLAGS } from '../sources/source-flags.js';
 import { LOG_FLAGS } from '../wal/log-flags.js';
-import { bareKeyOf } from './write-keys.js';
-import { WRITE_FLAGS } from './write-target.js';
+import { lineOfReading } from './other-reading.js';
+import { INCOMPLETE_FLAG, SKIP_FLAGS, WRITE_FLAGS } from './write-target.js';
 
 /*
  * Declares the flags of `revert`, checks that they fit together, and turns them into a description
@@ -38,9 +39,11 @@ export const REVERT_FLAGS = {
     description: 'the timeline of the revisions; refuses those that a restore has dropped since',
   },
   ...PREFIX_SWITCH,
-  exact: boolFlag('revert only this key, not all keys with this prefix'),
+  exact: boolFlag('revert only this key, even if it ends with "/"'),
   'all-keys': boolFlag('revert the changes of all keys, in place of a prefix'),
   ...WRITE_FLAGS,
+  ...SKIP_FLAGS,
+  ...INCOMPLETE_FLAG,
   merge: boolFlag(
     'in values that were changed again, revert only the fields or lines of the change',
   ),
@@ -65,8 +68,6 @@ interface RevertArguments {
   readonly changes: WantedChanges;
   readonly range: SourceRange;
   readonly selection: Selection | undefined;
-  /** See {@link bareKeyOf}. */
-  readonly bareKey: Buffer | undefined;
 }
 
 /** @throws CommandFailure if the flags contradict each other, or do not say what to take back */
@@ -97,12 +98,28 @@ export function revertArguments(input: RevertInput): RevertArguments {
       ? { kind: 'revisions', runs: listed }
       : changesWithin(ends, selection, prefix, flags.release);
   requireKeysNamed(flags['all-keys'], prefix !== undefined || selection !== undefined, changes);
+  const isPrefix = !flags.exact && (!prefix || meansPrefix(prefix, flags.prefix));
   return {
     changes,
-    range: keyRange(prefix ?? '', undefined, { prefix: !flags.exact, 'from-key': false }),
+    range: keyRange(prefix ?? '', undefined, { prefix: isPrefix, 'from-key': false }),
     selection,
-    bareKey: bareKeyOf({ ...input, positionals }),
   };
+}
+
+/** Returns the refusal of a time that is in doubt, with a command line for each reading. */
+export function doubtFailure(error: DoubtfulSpanError, input: RevertInput): CommandFailure {
+  const without = ['since', 'time', 'until', 'start-rev', 'end-rev'];
+  const line = ({ first, last }: RevisionRun): string => {
+    const added = [`--start-rev=${first}`, `--end-rev=${last}`];
+    return `  ${lineOfReading('revert', REVERT_FLAGS, input, { positionals: input.positionals, added, without })}`;
+  };
+  const { narrow, wide } = error.readings;
+  const lines = [
+    ...(narrow.first <= narrow.last ? ['To revert only what is certain:', line(narrow)] : []),
+    'To include what is in doubt:',
+    line(wide),
+  ];
+  return badArguments(`${error.message}. Nothing was changed.`, { hint: lines.join('\n') });
 }
 
 /**

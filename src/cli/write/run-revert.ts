@@ -1,15 +1,16 @@
 import { counted } from '../../base/counted.js';
 import { quoteGo } from '../../base/go-format.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { shownKey } from '../../base/shown-key.js';
 import { decodeValue } from '../../tools/decoding/decode-value.js';
 import { objectNameOf } from '../../tools/decoding/object-name.js';
 import { ALL_OBJECTS } from '../../tools/decoding/object-selector.js';
 import { describeChange } from '../../tools/read/describe-change.js';
-import { lossesIn, spanText } from '../../tools/sources/gaps.js';
 import { ALL_KEYS } from '../../tools/sources/source.js';
 import { revertCoverage } from '../../tools/write/actions/coverage.js';
 import { revertWrites } from '../../tools/write/apply-revert.js';
+import { prefixHint } from '../../tools/write/last-change.js';
 import {
   planRevert,
   type RevertOptions,
@@ -25,12 +26,10 @@ import {
 import { CommandFailure, ExitCode } from '../exit.js';
 import { agrees } from '../frame/terminal/prompt.js';
 import { planText, remarksText, reportObject } from '../kubernetes/restore-report.js';
-import { requireDecided } from '../kubernetes/selection-flags.js';
 import { briefFields, nameText } from '../read/action-lines.js';
 import { fieldsText } from '../read/fields-text.js';
 import { canOffer, offerLeftOut, type SelectedChanges, tellLeftOut } from './left-out.js';
-import { objectListeners } from './restore-objects.js';
-import { requireWritten } from './write-exit.js';
+import { objectListeners, undecidedShortfalls } from './restore-objects.js';
 import {
   keyCount,
   leftLines,
@@ -51,10 +50,14 @@ import type { WriteTarget } from './write-target.js';
 /** Except in a dry run, the plan lists this many of the keys that it writes. */
 const LISTED_KEYS = 40;
 
+const REMEDIES = {
+  keepsExisting:
+    '--keep-existing leaves those keys as they are, and reverts the others; --overwrite resets them',
+};
+
 interface Request extends Omit<RevertOptions, 'into' | 'nowMillis' | 'decoding'> {
   /** Whether the user must agree to the plan. */
   readonly asks: boolean;
-  readonly bareKey: WriteRun['bareKey'];
   /** Whether the revisions are those of whole actions, which the user has accepted. */
   readonly isWhole?: boolean;
 }
@@ -64,12 +67,12 @@ interface Request extends Omit<RevertOptions, 'into' | 'nowMillis' | 'decoding'>
  * prefix or the selection that the user gave at first.
  */
 export function wholeRequest(
-  request: Omit<Request, 'runs' | 'range' | 'bareKey'>,
+  request: Omit<Request, 'runs' | 'range'>,
   runs: readonly RevisionRun[],
 ): Request {
   const registryPrefix = request.selection?.registryPrefix;
   const selection = registryPrefix === undefined ? undefined : { ...ALL_OBJECTS, registryPrefix };
-  return { ...request, runs, range: ALL_KEYS, selection, bareKey: undefined, isWhole: true };
+  return { ...request, runs, range: ALL_KEYS, selection, isLastChange: false, isWhole: true };
 }
 
 /**
@@ -77,11 +80,11 @@ export function wholeRequest(
  * @throws CommandFailure, also if a change could not be taken back
  */
 export async function runRevert(request: Request, target: WriteTarget): Promise<WriteReport> {
-  const { terminal, isJson, isDryRun, write } = target;
+  const { isJson, isDryRun, write } = target;
   let plan = await makePlan(request, target);
-  if (request.selection) requireDecided(request.selection, 'nothing was changed');
-  const hasGaps = await warnOfGaps(request, terminal);
-  if (plan.touched.size === 0) throw nothingToTakeBack(request, plan, hasGaps);
+  if (request.selection && !target.allowsIncomplete)
+    requireNoShortfall(undecidedShortfalls(request.selection), 'nothing was written');
+  if (plan.touched.size === 0) throw nothingToTakeBack(request, plan);
 
   const selected = selectedBy(plan, target);
   const isOffered = canOffer(target) && !request.isWhole;
@@ -92,31 +95,38 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
 
   if (!isJson && !isBrief(plan, target))
     await write(`Taking back the ${nounOf(request)} of ${revisionsText(request.runs)}:\n`);
-  const run = { ...target, lineOf: linesWithoutRepeats() };
-  let report = await showPlan(plan, { ...run, bareKey: request.bareKey });
+  const run = {
+    ...target,
+    lineOf: linesWithoutRepeats(),
+    remedies: request.onlyDeletions ? {} : REMEDIES,
+  };
+  let report = await showPlan(plan, run);
+  let rehearsal: WriteReport | undefined = report;
   // The requests of a dry run are a little longer than the real ones, so a value that is too large
   // for the dry run may still be written.
   const mayWrite = report.written + report.count('too-large') > 0;
-  if (!isDryRun && mayWrite && request.asks) {
+  if (!isDryRun && mayWrite && !report.wouldStop && request.asks) {
     if (!isLeftOutTold) await tellLeftOut(selected, target);
     isLeftOutTold = true;
     await requireAgreement(target);
     // The cluster may have changed while the user was reading, so the plan is made again. The new
     // plan takes back the same revisions, and so cannot include a key that the user has not seen.
     plan = await makePlan(request, target, plan.revision);
+    rehearsal = undefined;
   }
   if (!isDryRun) {
     const { afterObjects } = objectListeners(target);
-    report = await runWrite(revertWrites(plan), { ...run, afterObjects, showsUndo: true });
+    report = await runWrite(revertWrites(plan), {
+      ...run,
+      rehearsal,
+      afterObjects,
+      showsUndo: true,
+    });
   }
 
-  // A key that was both created and deleted inside a gap of the history leaves no trace. So if more
-  // than one key was asked for, the result may be incomplete.
-  if (request.onlyDeletions && hasGaps && request.range.rangeEnd.length > 0)
-    report.mayLackKeys = true;
   await printReport(report, summaryOf(report, plan), target);
   if (!isLeftOutTold) await tellLeftOut(selected, target);
-  await requireWritten(report, 'revert');
+  report.requireComplete();
   return report;
 }
 
@@ -135,25 +145,18 @@ function selectedBy(plan: RevertPlan, { cluster }: WriteTarget): SelectedChanges
   };
 }
 
-/** Returns whether the history has gaps in the chosen revisions. */
-async function warnOfGaps(request: Request, terminal: WriteTarget['terminal']): Promise<boolean> {
-  const revisions = await request.source.revisions();
-  const gaps = request.runs.flatMap(({ first, last }) => lossesIn(revisions, first, last));
-  if (gaps.length === 0) return false;
-  const effect = request.onlyDeletions
-    ? 'keys get their values from before it, and those that were created and deleted within it are not restored'
-    : 'only the net difference across it is known';
-  terminal.error(`Warning: the history has a gap at ${gaps.map(spanText).join(', ')}; ${effect}\n`);
-  return true;
-}
-
-function nothingToTakeBack(request: Request, plan: RevertPlan, hasGaps: boolean): CommandFailure {
-  const what = `${hasGaps ? 'known ' : ''}${nounOf(request)}`;
+function nothingToTakeBack(request: Request, plan: RevertPlan): CommandFailure {
+  const what = `${plan.shortfalls.length > 0 ? 'known ' : ''}${nounOf(request)}`;
   const message =
     request.runs.length === 0
       ? 'nothing has changed in that time'
       : `there are no ${what} of these keys to revert in ${revisionsText(request.runs)}`;
-  const hint = plan.routineCount > 0 ? routineText(plan) : undefined;
+  const hints = [
+    ...plan.shortfalls.map(({ text }) => text),
+    plan.routineCount > 0 && routineText(plan),
+    request.runs.length > 0 && prefixHint(request.range),
+  ];
+  const hint = hints.filter(Boolean).join('\n') || undefined;
   return new CommandFailure(ExitCode.Error, message, { hint });
 }
 

@@ -14,7 +14,6 @@ import {
   restoreSelection,
 } from './restore-objects.js';
 import { runRevert, wholeRequest } from './run-revert.js';
-import { requireWritten } from './write-exit.js';
 import { countsSummary, printReport, runWrite } from './write-keys.js';
 import type { WriteTarget } from './write-target.js';
 
@@ -22,8 +21,6 @@ interface UndeleteRun {
   readonly source: KeySource;
   readonly range: SourceRange;
   readonly selection: Selection | undefined;
-  /** The key if it is bare, for a warning when it turns out to be the prefix of other keys. */
-  readonly bareKey: Buffer | undefined;
 }
 
 /**
@@ -36,11 +33,11 @@ export function runUndelete(
   run: UndeleteRun,
   target: WriteTarget,
 ): Promise<WriteReport> {
-  const { source, selection, bareKey } = run;
+  const { source, selection } = run;
   const deletions = { source, selection, onlyDeletions: true, asks: false };
   switch (choice.kind) {
     case 'deletions':
-      return runRevert({ ...choice, ...deletions, bareKey }, target);
+      return runRevert({ ...choice, ...deletions }, target);
     case 'keys':
       return restoreKeys(choice.state, run, target);
     case 'objects':
@@ -52,7 +49,7 @@ export function runUndelete(
 
 async function restoreKeys(
   from: SourceState,
-  { range, bareKey }: UndeleteRun,
+  { range }: UndeleteRun,
   target: WriteTarget,
 ): Promise<WriteReport> {
   const plan = await planKeyRestore({
@@ -65,9 +62,9 @@ async function restoreKeys(
     objectsIfIn: 'source',
     keepsLeasedObjects: target.lostLeases !== 'skip',
   });
-  const report = await runWrite(plan, { ...target, bareKey, ...objectListeners(target, true) });
+  const report = await runWrite(plan, { ...target, ...objectListeners(target, true) });
   await printReport(report, countsSummary(report, 'restored', objectsJson(report)), target);
-  await requireSound(from.source);
+  if (report.isStopped) report.requireComplete();
   await tellLeftOut(
     {
       source: from.source,
@@ -76,6 +73,6 @@ async function restoreKeys(
     },
     target,
   );
-  await requireWritten(report, 'undelete');
+  report.requireComplete();
   return report;
 }

@@ -5,6 +5,7 @@ import { keyRange } from '../etcdctl/kv/key-range.js';
 import { badArguments } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 import { PREFIX_SWITCH } from '../frame/args/grammar.js';
+import { meansPrefix } from '../frame/args/key-or-prefix.js';
 import {
   type Period,
   periodOf,
@@ -17,8 +18,7 @@ import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-f
 import { OBJECT_FLAGS } from '../kubernetes/selection-flags.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
 import { LOG_FLAGS } from '../wal/log-flags.js';
-import { bareKeyOf } from './write-keys.js';
-import { WRITE_FLAGS } from './write-target.js';
+import { INCOMPLETE_FLAG, SKIP_FLAGS, WRITE_FLAGS } from './write-target.js';
 
 /*
  * Declares the flags of `undelete`, checks that they fit together, and works out which keys or
@@ -28,11 +28,13 @@ import { WRITE_FLAGS } from './write-target.js';
 export const UNDELETE_FLAGS = {
   ...FROM_FLAG,
   ...PREFIX_SWITCH,
-  exact: boolFlag('restore only this key, not all keys with this prefix'),
+  exact: boolFlag('restore only this key, even if it ends with "/"'),
   'from-key': boolFlag('restore all keys from this one on'),
   since: sinceFlag('restore what was deleted after this time, with its last value'),
   until: timeFlag('with --since: skip keys that were deleted after this time'),
   ...WRITE_FLAGS,
+  ...SKIP_FLAGS,
+  ...INCOMPLETE_FLAG,
   'with-leases': boolFlag('grant the leases of --from that the cluster lacks'),
   ...OBJECT_RESTORE_FLAGS,
   ...OBJECT_FLAGS,
@@ -61,8 +63,6 @@ interface UndeleteArguments {
   readonly period: Period;
   /** The source, if `--from` is given exactly once. */
   readonly location: string | undefined;
-  /** See {@link bareKeyOf}. */
-  readonly bareKey: Buffer | undefined;
 }
 
 /** @throws CommandFailure if the flags contradict each other */
@@ -85,7 +85,6 @@ export function undeleteArguments(input: UndeleteInput): UndeleteArguments {
     positionals,
     period: periodOf(flags),
     location: flags.from.length === 1 ? flags.from[0] : undefined,
-    bareKey: bareKeyOf({ ...input, positionals }),
   };
 }
 
@@ -119,7 +118,8 @@ export function undeleteRange({ flags }: UndeleteInput, asked: UndeleteArguments
     throw badArguments(
       '--with-leases needs --from or --to, and cannot be used with --without-leases',
     );
-  const prefix = flags.prefix || (end === undefined && !flags.exact && !flags['from-key']);
+  const isAlone = end === undefined && !flags.exact && !flags['from-key'];
+  const prefix = isAlone ? key === '' || meansPrefix(key, flags.prefix) : flags.prefix;
   return keyRange(key, end, { prefix, 'from-key': flags['from-key'] });
 }
 

@@ -2,6 +2,7 @@ import { prefixEnd } from '../../base/key-range.js';
 import { shellWord } from '../../base/shell-word.js';
 import type { DelFlags } from '../etcdctl/kv/del.js';
 import { type CommandLine, givenFlags } from '../frame/args/flag-set.js';
+import { meansPrefix } from '../frame/args/key-or-prefix.js';
 import { CONNECTION_FLAGS, CONTEXT_FLAGS } from '../frame/catalog/global-flags.js';
 
 /*
@@ -37,7 +38,9 @@ export function undeleteCommand(
   }
   const { flags, positionals } = deletion;
   const fromKey = flags['from-key'] ? ['--from-key'] : [];
-  const options = [...connectionFlags(deletion), ...fromKey, '--rev', `${revision - 1}`];
+  const [key = ''] = positionals;
+  const prefix = flags.prefix && key !== '' && !meansPrefix(key, false) ? ['--prefix'] : [];
+  const options = [...connectionFlags(deletion), ...prefix, ...fromKey, '--rev', `${revision - 1}`];
   return commandLine('undelete', options, positionals);
 }
 

@@ -1,14 +1,10 @@
-import { argumentBytes } from '../../base/argument-bytes.js';
-import { startsWith } from '../../base/bytes.js';
 import { counted } from '../../base/counted.js';
-import type { Flags } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
 import { type PlainValue, plainJson, plainObject } from '../../base/plain-value.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { shownKey } from '../../base/shown-key.js';
 import { type ApplyOptions, applyPlan, type WritePlan } from '../../tools/write/apply-plan.js';
 import type { KeyOutcome, WriteReport } from '../../tools/write/write-report.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
 import { ProgressLine } from '../frame/terminal/progress-line.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { leaseId } from '../output/go-text.js';
@@ -22,8 +18,6 @@ import type { WriteTarget } from './write-target.js';
 
 export interface WriteRun extends ApplyOptions {
   readonly terminal: Terminal;
-  /** See {@link bareKeyOf}. The user is warned if a longer key that begins with it is written. */
-  readonly bareKey?: Buffer | undefined;
   /** Returns what stderr says about a key. Default: {@link outcomeLine}. */
   readonly lineOf?: (outcome: KeyOutcome) => string;
 }
@@ -36,24 +30,9 @@ export function runWrite(plan: WritePlan, run: WriteRun): Promise<WriteReport> {
     takenFrom === undefined
       ? ''
       : `Warning: ${quoteGo(key)} ${isDryRun ? 'would be' : 'was'} taken from the live lease ${leaseId(takenFrom)}\n`;
-  let { bareKey } = run;
-  const warnOnceOfPrefix = (keys: readonly { readonly key: Buffer }[]): void => {
-    const named = bareKey;
-    const other = named && keys.find(({ key }) => !key.equals(named) && startsWith(key, named));
-    if (!named || !other) return;
-    bareKey = undefined;
-    terminal.error(
-      `Warning: ${quoteGo(named)} is taken as a prefix, which includes ${quoteGo(other.key)}; --exact takes only the key\n`,
-    );
-  };
   return applyPlan(plan, {
     ...run,
-    async beforeObjects(planned, soFar) {
-      warnOnceOfPrefix([...planned.plan.writes.keys()].map(({ keyValue }) => keyValue));
-      await run.beforeObjects?.(planned, soFar);
-    },
     onOutcomes(outcomes) {
-      warnOnceOfPrefix(outcomes.filter(({ result }) => result === 'written'));
       const text = outcomes.map((each) => lineOf(each) + warning(each)).join('');
       if (text !== '') {
         progress.end();
@@ -71,19 +50,6 @@ export function runWrite(plan: WritePlan, run: WriteRun): Promise<WriteReport> {
       );
     },
   });
-}
-
-/**
- * Returns the key of `revert` or `undelete` if it is bare: given without `--prefix`, `--exact`, a
- * range end or a final slash. These commands take a bare key as a prefix, which the user may not
- * expect.
- */
-export function bareKeyOf({
-  flags,
-  positionals: [key, end],
-}: ParsedArguments<Flags>): Buffer | undefined {
-  const isClear = flags.prefix || flags.exact || flags['from-key'] || end !== undefined;
-  return !key || isClear || key.endsWith('/') ? undefined : argumentBytes(key);
 }
 
 /** Names a key that is not as wanted, or that a dry run would write. */

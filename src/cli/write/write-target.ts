@@ -7,9 +7,11 @@ import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import type { ApplyOptions } from '../../tools/write/apply-plan.js';
+import type { Acceptance } from '../../tools/write/write-shortfalls.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
 import type { CommandLine } from '../frame/args/flag-set.js';
 import { CONFIRM_FLAGS, TO_FLAG } from '../frame/args/grammar.js';
+import { requireAtMostOne } from '../frame/args/time-flags.js';
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { sourceWords } from '../sources/source-words.js';
@@ -22,6 +24,17 @@ import { undoTimeline } from './undo-timeline.js';
  * way to print. This file gathers these into a `WriteTarget`, which the commands pass on.
  */
 
+/** Accepts a source that may lack keys or changes. */
+export const INCOMPLETE_FLAG = {
+  'allow-incomplete': boolFlag('write what the source has, although it may lack keys or changes'),
+};
+
+/** Each of these accepts one shortfall that otherwise stops a command before its first write. */
+export const SKIP_FLAGS = {
+  'keep-existing': boolFlag('leave keys that are in conflict as they are, and write the others'),
+  'skip-lost-leases': boolFlag('leave out keys whose lease is gone, and write the others'),
+};
+
 /** The flags of the commands that write many keys. */
 export const WRITE_FLAGS = {
   overwrite: boolFlag('also overwrite keys that were changed since'),
@@ -33,7 +46,7 @@ export const WRITE_FLAGS = {
 };
 
 /** The cluster that a command changes, and how the command reports. */
-export interface WriteTarget extends Pick<ApplyOptions, 'undoTimeline' | 'showsUndo'> {
+export interface WriteTarget extends Pick<ApplyOptions, 'undoTimeline' | 'showsUndo'>, Acceptance {
   readonly client: Client;
   readonly cluster: KeySource;
   readonly callOptions: () => CallOptions;
@@ -75,6 +88,11 @@ export async function writeTarget(
 ): Promise<WriteTarget> {
   const { flags } = input;
   const place = String(flags.into || flags.to || '');
+  requireAtMostOne(
+    new Set([...input.given].filter((name) => flags[name] === true)),
+    ['overwrite', 'keep-existing'],
+    ['with-leases', 'without-leases', 'skip-lost-leases'],
+  );
   const isDryRun = flags['dry-run'] === true;
   if (!isDryRun) session.requireWritable();
   const client = await session.client();
@@ -106,6 +124,9 @@ export async function writeTarget(
     isDryRun,
     isConfirmed: flags.yes === true,
     overwrites: flags.overwrite === true,
+    keepsExisting: flags['keep-existing'] === true,
+    skipsLostLeases: flags['skip-lost-leases'] === true,
+    allowsIncomplete: flags['allow-incomplete'] === true,
     addsDependencies: flags['with-dependencies'] === true,
     lostLeases: lostLeasesOf(input),
     settleMillis: Number(flags.settle ?? 0),

@@ -1,7 +1,8 @@
 import { counted } from '../../base/counted.js';
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import { badArguments, CommandFailure, ExitCode, incompleteLog } from '../../cli/exit.js';
+import { requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
+import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { CONFIRM_FLAGS } from '../../cli/frame/args/grammar.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
@@ -9,14 +10,18 @@ import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { callFailure } from '../../cli/frame/connection/session.js';
 import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
 import { ProgressLine } from '../../cli/frame/terminal/progress-line.js';
+import { agrees } from '../../cli/frame/terminal/prompt.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 import { logFailure } from '../../cli/wal/log-failure.js';
 import { FROM_OR_INDEX_FLAG, LOG_FLAGS, sourceAndIndex } from '../../cli/wal/log-flags.js';
 import { logPaths, withLog } from '../../cli/wal/log-reading.js';
 import { summaryJson, summaryText } from '../../cli/wal/replay-summary.js';
+import { INCOMPLETE_FLAG } from '../../cli/write/write-target.js';
 import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
 import { choosePace } from '../../tools/write/wal-replay/choose-pace.js';
+import { replayConflicts } from '../../tools/write/wal-replay/endangered-keys.js';
 import { LogReplay, type Pace } from '../../tools/write/wal-replay/log-replay.js';
+import { FLAG_REMEDIES } from '../../tools/write/write-shortfalls.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'endpoints of the cluster that gets the writes', {
@@ -29,13 +34,20 @@ const FLAGS = {
   ...FROM_OR_INDEX_FLAG,
   ...LOG_FLAGS,
   ...CONFIRM_FLAGS,
+  yes: {
+    ...CONFIRM_FLAGS.yes,
+    description: 'replace and delete keys of that cluster without asking',
+  },
+  ...INCOMPLETE_FLAG,
 };
+
+const YES_HINT = '--yes replays the writes without asking';
 
 /** `wal replay`, which only etcdkit has: sends the writes of a log to another cluster. */
 export default class WalReplay extends ClientCommand<typeof FLAGS> {
   static override summary = 'Replays the writes in a WAL against another cluster';
   static override description =
-    'Sends the puts, deletions, transactions and leases of a WAL to another cluster, in their order and with the recorded pauses, and sums up what that cluster did differently. Requests that were refused or not committed are left out, and a transaction whose comparison failed fails again. A WAL written by etcd has no timestamps, so its writes are sent at an even rate. Authentication and TLS flags apply to the target cluster.';
+    'Sends the puts, deletions, transactions and leases of a WAL to another cluster, in their order and with the recorded pauses, and sums up what that cluster did differently. Asks first if they would replace or delete keys that the cluster has. Requests that were refused or not committed are left out, and a transaction whose comparison failed fails again. A WAL written by etcd has no timestamps, so its writes are sent at an even rate. Authentication and TLS flags apply to the target cluster.';
   static override formats = ['simple', 'json'] as const;
   static override usage = 'wal replay <data dir, WAL dir or files> --to <endpoint>';
   static override examples = [
@@ -60,10 +72,14 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
     await withLog(this.terminal, write, paths, flags, async (log, display) => {
       const { outline, files } = log.reader;
       const path = files.dataDirectory ?? paths[0];
-      await display.outcomesOf(log);
+      const outcomes = await display.outcomesOf(log);
       const pace = await this.#pace(log, speed, flags);
       const limits = log.limits({ from });
-      display.tellLimits(limits);
+      for (const note of limits.notes) display.tell(`${note}\n`);
+      const hint = FLAG_REMEDIES.allowsIncomplete;
+      const missing = (flags['allow-incomplete'] ? [] : limits.faults).map(
+        (text): Shortfall => ({ kind: 'missing-in-log', text, hint }),
+      );
       display.stop();
       await this.withSession(async (session) => {
         const client = await session.client(flags.to.split(','));
@@ -74,9 +90,19 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
             `${flags.to} is the cluster that wrote this WAL`,
           );
         }
-        if (flags['dry-run']) return this.#dryRun(log, from, flags.to, asJson);
-        const signal = abortedBySignals();
         const callOptions = () => ({ ...session.deadline(), expected: 'any' as const });
+        const conflicts = flags.yes
+          ? []
+          : await replayConflicts(log.reader, outcomes, from, { client, callOptions });
+        const hindrances = [...missing, ...conflicts.map((each) => ({ ...each, hint: YES_HINT }))];
+        if (flags['dry-run']) {
+          await this.#dryRun(log, from, flags.to, asJson);
+          return requireNoShortfall(hindrances, 'nothing would be written');
+        }
+        const [conflict] = missing.length > 0 || asJson ? [] : conflicts;
+        if (!conflict || !(await agrees(this.terminal, `${conflict.text}\nReplay the writes?`)))
+          requireNoShortfall(hindrances, 'nothing was written');
+        const signal = abortedBySignals();
         const replay = new LogReplay({ client, callOptions, clock: nodeClock, pace, signal });
         const started = nodeClock.monotonicMillis();
         const failure = await this.#send(log, from, replay);
@@ -88,8 +114,8 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
         );
         if (failure !== undefined) throw failure;
         if (signal.aborted) throw new CommandFailure(ExitCode.Interrupted, 'interrupted');
+        requireNoShortfall(replay.shortfalls);
       });
-      if (limits.faults.length > 0) throw incompleteLog();
     });
   }
 

@@ -1,15 +1,18 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { OperationOptions } from '../../base/operation.js';
+import { requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { diffQuestion } from '../read/diff-question.js';
 import { historyQuestion } from '../read/history-question.js';
 import { read } from '../read/read.js';
-import { requireLastChanges, requireSound } from '../sources/completeness.js';
+import { Completeness, requireLastChanges } from '../sources/completeness.js';
+import { spanText } from '../sources/gaps.js';
 import { openSource } from '../sources/open/open-source.js';
 import type { SourceRange } from '../sources/source.js';
 import { applyPlan } from '../write/apply-plan.js';
 import { type KeyPlan, planKeyRestore } from '../write/key-restore-plan.js';
+import type { Acceptance, Remedies } from '../write/write-shortfalls.js';
 import { exportedError } from './access.js';
 import { partsOf, requireCurrent, type Source, type SourceParts } from './source.js';
 
@@ -28,7 +31,10 @@ export interface HistoryOptions extends OperationOptions {
    * changes no source has. Default: only with `key`.
    */
   readonly netChanges?: boolean | undefined;
-  /** Called at the end for each range of revisions whose changes a compaction has removed. */
+  /**
+   * Called at the end for each range of revisions whose changes a compaction has removed. Without
+   * it, such a range after the first revision is an error.
+   */
   readonly onGap?: ((from: number, to: number) => void) | undefined;
 }
 
@@ -49,7 +55,7 @@ export interface KeyChange extends KeyDifference {
 /**
  * Yields the changes up to the source's revision, oldest first. Of a directory or bucket, it reads
  * as many backups as it needs.
- * @throws ToolError, at the end if damage may have falsified the changes; RpcError
+ * @throws ToolError, at the end if the changes may be wrong or incomplete; RpcError
  */
 export async function* history(
   source: Source,
@@ -80,10 +86,23 @@ export async function* history(
     const { summary, completeness } = await reading.result();
     completeness.refuse('damaged-file');
     const { compacted, gaps } = summary;
-    if (compacted >= Math.max(1, from)) onGap?.(Math.max(1, from), compacted);
-    for (const gap of gaps) onGap?.(gap.from, gap.to);
-    requireCurrent(completeness, request);
+    const start = Math.max(1, from);
+    const before = compacted >= start ? [{ from: start, to: compacted }] : [];
+    for (const gap of [...before, ...gaps]) onGap?.(gap.from, gap.to);
+    const others = completeness.shortfalls.filter(({ kind }) => kind !== 'lost-changes');
+    requireCurrent(new Completeness(others), request);
     completeness.refuse('unusable-backup');
+    // Without `from`, the caller has asked for the history from its oldest revision on.
+    const unaccepted = onGap ? [] : [...(from > 0 ? before : []), ...gaps];
+    requireNoShortfall(
+      unaccepted.map(
+        (gap): Shortfall => ({
+          kind: 'lost-changes',
+          text: `the changes of ${spanText(gap)} are not known`,
+          hint: 'the option onGap accepts that',
+        }),
+      ),
+    );
   } catch (error) {
     throw exportedError(opened.named(error), signal);
   } finally {
@@ -102,7 +121,7 @@ function rangeOfKey(text: string | Uint8Array, prefix: Buffer): SourceRange {
 
 /**
  * Yields the keys whose value or lease differs between two sources with the same prefix, in order.
- * @throws ToolError, at the end if damage may have falsified the result; RpcError
+ * @throws ToolError, at the end if the result may be wrong or incomplete; RpcError
  */
 export async function* diff(
   before: Source,
@@ -131,11 +150,15 @@ export async function* diff(
 export interface RestoreOptions {
   /** Whether keys that exist with another content are replaced. Default: false. */
   readonly overwrite?: boolean | undefined;
+  /** Whether keys that exist with another content may stay as they are. Default: false. */
+  readonly keepExisting?: boolean | undefined;
+  /** Whether a source that may lack keys is restored all the same. Default: false. */
+  readonly allowIncomplete?: boolean | undefined;
   /** Whether keys that only the cluster has are deleted. Default: false. */
   readonly deleteCreated?: boolean | undefined;
   /**
-   * What to do with a key whose lease no longer exists in the cluster: `skip` the key (the
-   * default), `drop` the lease and write the key without one, or `grant` the lease again.
+   * What to do with a key whose lease no longer exists in the cluster: `skip` the key, `drop` the
+   * lease and write the key without one, or `grant` the lease again. Default: nothing is written.
    */
   readonly lostLeases?: 'skip' | 'drop' | 'grant' | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -164,12 +187,21 @@ export interface ApplyOptions extends OperationOptions {
 
 export interface RestoreResult {
   readonly written: number;
-  /** The number of the source's keys that still differ. */
+  /** The number of the source's keys that still differ, because an option has accepted that. */
   readonly notRestored: number;
 }
 
 /** The internal plan behind each exported one, which callers cannot reach and so cannot rely on. */
-const plans = new WeakMap<RestorePlan, { plan: KeyPlan; from: Source; into: Source }>();
+const plans = new WeakMap<
+  RestorePlan,
+  { plan: KeyPlan; from: Source; into: Source; accepted: Acceptance }
+>();
+
+const REMEDIES: Remedies = {
+  keepsExisting: 'the option overwrite replaces them, and keepExisting leaves them as they are',
+  skipsLostLeases: 'the option lostLeases says what becomes of those keys',
+  allowsIncomplete: 'the option allowIncomplete writes what the source has',
+};
 
 /**
  * Plans to bring the keys of a source back into a cluster, which is opened with the same prefix.
@@ -197,13 +229,19 @@ export async function planRestore(
     throw exportedError(error, signal);
   });
   const exported = { revision: plan.revision };
-  plans.set(exported, { plan, from, into });
+  const accepted = {
+    keepsExisting: options.keepExisting,
+    skipsLostLeases: lostLeases === 'skip',
+    allowsIncomplete: options.allowIncomplete,
+  };
+  plans.set(exported, { plan, from, into, accepted });
   return exported;
 }
 
 /**
  * Writes the keys of a plan, and checks them. After an interruption, plan and apply again.
- * @throws ToolError, before the first write if the source is damaged; RpcError
+ * @throws ShortfallError if a key is not restored. A conflict, a lost lease and a source that is
+ *   damaged or incomplete are found before the first write. Also ToolError, RpcError
  */
 export async function applyRestore(
   plan: RestorePlan,
@@ -217,7 +255,9 @@ export async function applyRestore(
   }
   const result = { written: 0, notRestored: 0 };
   try {
-    await applyPlan(known.plan, {
+    const report = await applyPlan(known.plan, {
+      ...known.accepted,
+      remedies: REMEDIES,
       client: cluster.client,
       cluster: cluster.source,
       callOptions: cluster.request.callOptions,
@@ -233,7 +273,7 @@ export async function applyRestore(
         }
       },
     });
-    await requireSound(stored.source);
+    report.requireComplete();
     return result;
   } catch (error) {
     throw exportedError(stored.opened.named(error), signal);

@@ -3,6 +3,7 @@ import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { prefixRange } from '../../base/key-range.js';
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { Shortfall } from '../../base/shortfall.js';
 import { bulkWrite, type WriteOutcome } from '../../client/bulk-write.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
@@ -25,11 +26,19 @@ import {
   type Reasons,
   WriteReport,
 } from './write-report.js';
+import {
+  type Acceptance,
+  FLAG_REMEDIES,
+  type Remedies,
+  sourceShortfalls,
+} from './write-shortfalls.js';
 
 /*
  * Carries out the plan of any command that changes many keys: `import`, `undelete`, `revert`, `cp`,
  * `mv` and others. A plan only says which keys should have which content. The rules that make
  * writing safe are all here, so that they hold for every command:
+ * - The plan is first rehearsed, which only reads. If that finds a conflict, a lost lease or an
+ *   incomplete source, and the user has not accepted it, nothing is written.
  * - A key that is attached to a lease, such as a lock, is not detached from it, unless the plan
  *   allows that.
  * - A key is written only if nobody has changed it since the plan saw it.
@@ -57,7 +66,8 @@ type Batches = AsyncIterable<PlanBatch> | Iterable<PlanBatch>;
 /** The changes that a command wants. */
 export interface WritePlan {
   /**
-   * Passes the changes to the writer, in the order in which they are made. A dry run calls it too.
+   * Passes the changes to the writer, in the order in which they are made. A dry run calls it too,
+   * and a real run calls it twice: the first time is the rehearsal.
    */
   write(writer: Writer): Promise<void>;
   /**
@@ -71,15 +81,17 @@ export interface WritePlan {
    * and is reported as `held`.
    */
   readonly takesLeased?: boolean | undefined;
-  /** Throws if the source of the plan is damaged. It is called before the first write. */
-  readonly requireSound?: (() => Promise<void>) | undefined;
+  /** What the plan reads its keys from. Its shortfalls become those of the report. */
+  readonly source?: KeySource | undefined;
+  /** What the planning has found out that the plan lacks. */
+  readonly shortfalls?: readonly Shortfall[] | undefined;
 }
 
 /**
  * Where and how a plan is carried out. The progress listener gets the number of keys written so
  * far, and a total of 0 because the total is not known.
  */
-export interface ApplyOptions extends OperationOptions {
+export interface ApplyOptions extends OperationOptions, Acceptance {
   readonly client: {
     readonly kv: Pick<Client['kv'], 'range' | 'txn'>;
     readonly lease: Pick<Client['lease'], 'timeToLive' | 'grant'>;
@@ -90,6 +102,10 @@ export interface ApplyOptions extends OperationOptions {
   readonly apiServer?: ApiServer | undefined;
   /** Whether to find the outcomes without changing anything. Default: false. */
   readonly isDryRun?: boolean | undefined;
+  /** The report of a dry run that was just made of the same plan. It saves the rehearsal. */
+  readonly rehearsal?: WriteReport | undefined;
+  /** Replaces hints of {@link FLAG_REMEDIES}. */
+  readonly remedies?: Partial<Remedies> | undefined;
   /** Returns the options of a call that starts now. */
   readonly callOptions?: (() => CallOptions) | undefined;
   /** How long a restore of objects pauses after a step, so that Kubernetes can react to it. */
@@ -115,18 +131,49 @@ export interface ApplyOptions extends OperationOptions {
 }
 
 /**
- * Carries out a plan, or finds its outcomes in a dry run. An interrupted run can be repeated.
+ * Carries out a plan, or finds its outcomes in a dry run. An interrupted run can be repeated. The
+ * caller shows the report, and then calls its `requireComplete`.
  * @throws RpcError, and the errors of the plan
  */
 export function applyPlan(plan: WritePlan, options: ApplyOptions): Promise<WriteReport> {
   return runStep('writing', options, async (progress) => {
-    const writer = new Writer(plan, options, progress, new WriteReport(options.isDryRun ?? false));
+    const { isDryRun = false } = options;
+    const rehearsal = isDryRun ? undefined : (options.rehearsal ?? (await rehearse(plan, options)));
+    if (rehearsal?.wouldStop) return stop(rehearsal, options);
+    const writer = new Writer(plan, options, progress, newReport(isDryRun, options));
     await writer.run().catch((error: unknown) => {
       options.onFailure?.(writer.report);
       throw error;
     });
     return writer.report;
   });
+}
+
+function newReport(isDryRun: boolean, options: ApplyOptions): WriteReport {
+  return new WriteReport(isDryRun, options, { ...FLAG_REMEDIES, ...options.remedies });
+}
+
+/** Finds the outcomes of a plan by reads alone, and tells no listener of them. */
+async function rehearse(plan: WritePlan, options: ApplyOptions): Promise<WriteReport> {
+  const silent = { onOutcomes: undefined, beforeObjects: undefined, afterObjects: undefined };
+  const writer = new Writer(plan, { ...options, ...silent }, () => {}, newReport(true, options));
+  writer.isRehearsal = true;
+  await writer.run();
+  return writer.report;
+}
+
+/** Tells the listeners what has stopped a plan. */
+async function stop(rehearsal: WriteReport, options: ApplyOptions): Promise<WriteReport> {
+  const report = rehearsal.stopped();
+  // The plan of a restore of objects names its refusals by itself.
+  const ofObjects = new Set(
+    report.objects.flatMap(({ plan }) =>
+      plan.refused.map(({ object }) => keyText(object.keyValue.key)),
+    ),
+  );
+  await options.onOutcomes?.(report.notWritten.filter(({ key }) => !ofObjects.has(keyText(key))));
+  for (const planned of report.objects) await options.beforeObjects?.(planned, report);
+  return report;
 }
 
 type Progress = (done: number, total: number) => void;
@@ -142,6 +189,8 @@ interface JudgedWrite extends PlannedWrite {
  */
 export class Writer {
   readonly report: WriteReport;
+  /** Whether this is the dry run that precedes a real one. */
+  isRehearsal = false;
   readonly #plan: WritePlan;
   readonly #options: ApplyOptions;
   readonly #progress: Progress;
@@ -158,9 +207,14 @@ export class Writer {
   }
 
   async run(): Promise<void> {
-    const write = () => this.#plan.write(this).then(() => this.#objectWrites?.finish());
+    const { source, shortfalls = [] } = this.#plan;
+    const write = async (): Promise<void> => {
+      await this.#plan.write(this);
+      await this.#objectWrites?.finish();
+      // Damage is noticed only by reading, so the source is asked last.
+      this.report.found.push(...shortfalls, ...(source ? await sourceShortfalls(source) : []));
+    };
     if (this.report.isDryRun) return write();
-    await this.#plan.requireSound?.();
     await write().catch(async (error: unknown) => {
       await this.#reportUndo({ isShown: true });
       throw error;
@@ -201,6 +255,7 @@ export class Writer {
       kv,
       lease,
       isDryRun,
+      onlyReads: this.isRehearsal,
       dropsLostLeases: this.#plan.dropsLostLeases,
       callOptions: () => this.#callOptions(),
       supplyLease: (id) => this.#grant(id),
@@ -228,14 +283,16 @@ export class Writer {
 
   /** Restores Kubernetes objects, in an order that running controllers accept. */
   async objects({ source, plan }: ObjectPlan): Promise<void> {
-    const { isComplete } = await import('../kubernetes/objects/restore-objects.js');
+    const { restoreShortfalls } = await import('../kubernetes/objects/restore-shortfalls.js');
     const { report } = this;
     await this.#options.beforeObjects?.({ source, plan }, report);
     if (report.isDryRun) report.writtenObjects += plan.writes.size;
     const result = report.isDryRun ? undefined : await this.#restore(plan);
     for (const { object, reason } of [...plan.refused, ...(result?.failed ?? [])])
       report.addNotWritten({ key: object.keyValue.key, result: 'refused', reason });
-    const done = { source, plan, result, isComplete: isComplete(plan, result) };
+    const shortfalls = restoreShortfalls(plan, result);
+    report.found.push(...shortfalls);
+    const done = { source, plan, result, isComplete: shortfalls.length === 0 };
     report.objects.push(done);
     await this.#options.afterObjects?.(done);
   }
@@ -249,7 +306,7 @@ export class Writer {
     }));
     for (const outcome of withReasons) this.report.add(outcome);
     const written = withReasons.filter(({ result }) => result === 'written');
-    await this.#undo.prepare(written);
+    if (!this.isRehearsal) await this.#undo.prepare(written);
     for (const { key, revision } of written) if (revision) this.#undo.add(key, revision);
     if (withReasons.length > 0) await this.#options.onOutcomes?.(withReasons);
   }
@@ -273,7 +330,7 @@ export class Writer {
   async *#allowed(batches: Batches, reasons?: Reasons): AsyncGenerator<JudgedWrite[]> {
     for await (const { writes, leftOut = [] } of batches) {
       this.#options.signal?.throwIfAborted();
-      await this.#undo.prepare(writes);
+      if (!this.isRehearsal) await this.#undo.prepare(writes);
       const holders = await this.#holdersOf(writes);
       const [allowed, refused] = [[] as JudgedWrite[], [...leftOut]];
       for (const each of await this.#withoutObjects(writes)) {

@@ -1,4 +1,3 @@
-import { mayLackKeys, requireSound } from '../sources/completeness.js';
 import type { PlanBatch, WritePlan } from './apply-plan.js';
 import { deleteObjects } from './object-writes.js';
 import type { RevertPlan, RevertStep } from './revert-plan.js';
@@ -31,13 +30,13 @@ export function revertWrites(plan: RevertPlan): WritePlan {
     dropsLostLeases: lostLeases === 'drop',
     leaseSeconds: lostLeases === 'grant' ? (id) => source.leaseSeconds(id) : undefined,
     takesLeased: overwrites || takesLeased,
-    requireSound: () => requireSound(source),
+    source,
+    shortfalls: plan.shortfalls,
     async write(writer) {
       await writer.keys(batches());
       await writer.record(leftOut(steps));
       if (restore) await writer.objects({ source: source.name, plan: restore });
       if (deletion) await deleteObjects(deletion.objects, deletion, writer);
-      writer.report.mayLackKeys = mayLackKeys(source);
     },
   };
 }

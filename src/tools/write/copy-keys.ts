@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { EMPTY_BYTES, startsWith } from '../../base/bytes.js';
 import { joinKeys, type KeyPair } from '../../base/key-join.js';
 import { runStep } from '../../base/operation.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { Client } from '../../client/client.js';
@@ -9,7 +10,7 @@ import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { decodeValue } from '../decoding/decode-value.js';
 import { valueAt } from '../decoding/object-fields.js';
-import { mayLackKeys, requireSound } from '../sources/completeness.js';
+import { requireSound } from '../sources/completeness.js';
 import { narrowPages } from '../sources/narrow-pages.js';
 import { type KeySource, prefixRange } from '../sources/source.js';
 import type { ApplyOptions, PlanBatch, WritePlan, Writer } from './apply-plan.js';
@@ -109,13 +110,14 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
   if (source) await requireSound(source);
   return {
     done,
+    source,
     takesLeased: true,
     dropsLostLeases: source && lostLeases === 'drop',
     leaseSeconds: source && lostLeases === 'grant' ? (id) => source.leaseSeconds(id) : undefined,
     async write(writer) {
       const { report } = writer;
       await writer.keys(batchesOf(pairs(), copyOf));
-      report.mayLackKeys = source !== undefined && mayLackKeys(source);
+      if (writer.isRehearsal) return;
       done.copied = report.count('written', 'unchanged');
       // Originals are deleted only if every key was copied. The exception is a copy within one
       // cluster that failed because its lease has ended: etcd has then deleted the original too.
@@ -158,9 +160,9 @@ async function requireCopyable(
   if (conflicts > 0 && !overwrites) {
     const more = conflicts > NAMED_KEYS ? ` and ${conflicts - NAMED_KEYS} more` : '';
     const names = taken.map((key) => shownKey(key)).join(', ');
-    throw new ToolError('failed', `there is already another value or lease at ${names}${more}`, {
-      hint: 'nothing was changed; --overwrite replaces existing keys',
-    });
+    const text = `there is already another value or lease at ${names}${more}`;
+    const hint = '--overwrite replaces existing keys';
+    requireNoShortfall([{ kind: 'conflict', text, hint }], 'nothing was written');
   }
 }
 

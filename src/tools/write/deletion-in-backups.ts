@@ -1,11 +1,9 @@
-import { startsWith } from '../../base/bytes.js';
 import { differenceOf, joinKeys } from '../../base/key-join.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { hasLog } from '../sources/abilities.js';
 import { requireSound } from '../sources/completeness.js';
 import { knownKey, lossesIn, revisionBefore } from '../sources/gaps.js';
-import { backupsAt } from '../sources/open/open-source.js';
 import { lastBackupRevision } from '../sources/open/stored-history.js';
 import { eachKey, type KeySource, keyAt } from '../sources/source.js';
 import {
@@ -23,14 +21,13 @@ import {
  * nothing and report success.
  */
 
-interface Request extends Pick<ChangeSearch, 'source' | 'range' | 'isBare' | 'decoding'> {
+interface Request extends Pick<ChangeSearch, 'source' | 'range' | 'decoding'> {
   /** The source as the user has named it: a file, a directory or a bucket. */
   readonly location: string;
   /** The cluster that is written to. */
   readonly cluster: KeySource;
   /** Whether keys that have changed are reset too. */
   readonly overwrites: boolean;
-  readonly onNotice?: ((line: string) => void) | undefined;
 }
 
 type Finding =
@@ -46,7 +43,7 @@ type Finding =
 export async function findDeletionInBackups(request: Request): Promise<Finding> {
   const { source, range, location } = request;
   const isEmpty = (await source.count(range)) === 0;
-  if (!isEmpty && (await isLatestStateMeant(request))) return { kind: 'latest-state' };
+  if (!isEmpty && (await isStateMeant(request))) return { kind: 'latest-state' };
 
   const search = { ...request, onlyDeletions: true };
   const deletion = await findLastChange(search);
@@ -67,29 +64,37 @@ export async function findDeletionInBackups(request: Request): Promise<Finding> 
   // deletion, so the user expects to get the keys from it.
   const backedUp = hasLog(source) ? Infinity : await lastBackupRevision(location);
   if ((deletion.runs[0]?.first ?? 0) > backedUp) return { kind: 'deletions', ...deletion };
-  await reportOldDeletion(deletion, request);
+  await refuseOldDeletion(deletion, request);
   return { kind: 'latest-state' };
 }
 
 /**
- * Whether the user means the latest state of the source. That is so if it has keys to restore. It
+ * Whether the user means a state of the source, by default the latest. That is so if it has keys to restore. It
  * is also so if an earlier run of the same command may have restored them, which shows in revisions
  * that differ from the source's. Otherwise a repeated command would find nothing to do, and go on
  * to take back an older deletion.
  */
-async function isLatestStateMeant(request: Request): Promise<boolean> {
-  const { source, cluster, range, isBare, overwrites } = request;
-  const directory = Buffer.concat([range.key, Buffer.from('/')]);
-  // `/app/db` names that key and `/app/db/host`, whereas `/app/db2` only begins alike.
-  const isNamed = (key: Buffer) => !isBare || key.equals(range.key) || startsWith(key, directory);
-  const pairs = joinKeys(eachKey(source, { range }), eachKey(cluster, { range }), 'lease');
-  for await (const { kind, key, before: stored, after: present } of pairs) {
+export async function isStateMeant(
+  {
+    source,
+    cluster,
+    range,
+    overwrites,
+  }: Pick<Request, 'source' | 'cluster' | 'range' | 'overwrites'>,
+  revision?: number,
+): Promise<boolean> {
+  const pairs = joinKeys(
+    eachKey(source, { range, revision }),
+    eachKey(cluster, { range }),
+    'lease',
+  );
+  for await (const { kind, before: stored, after: present } of pairs) {
     if (stored === undefined) continue;
     if (present === undefined || (overwrites && kind === 'changed')) return true;
     const mayBeRestored =
       stored.createRevision !== present.createRevision ||
       (overwrites && stored.modRevision !== present.modRevision);
-    if (mayBeRestored && isNamed(key)) return true;
+    if (mayBeRestored) return true;
   }
   return false;
 }
@@ -97,11 +102,12 @@ async function isLatestStateMeant(request: Request): Promise<boolean> {
 /**
  * Some keys of a prefix were deleted before the latest backup, and the others are still there. That
  * may have been done on purpose long ago, so the keys are named but not restored.
- * @throws ToolError if the cluster lacks one of the deleted keys, and the source is a store
+ * @throws ToolError if the cluster lacks one of the deleted keys, or has it with other content
  */
-async function reportOldDeletion({ range, runs }: LastChange, request: Request): Promise<void> {
-  const { source, cluster, location, onNotice } = request;
-  let warning: string | undefined;
+async function refuseOldDeletion({ range, runs }: LastChange, request: Request): Promise<void> {
+  const { source, cluster } = request;
+  const message = `the cluster has all of these keys that the latest state of ${source.name} has`;
+  let hintOfOther: string | undefined;
   for (const { first, last } of runs) {
     for await (const changes of source.changes({ range, from: first, to: last })) {
       for (const change of changes.filter(({ isDelete }) => isDelete)) {
@@ -109,17 +115,14 @@ async function reportOldDeletion({ range, runs }: LastChange, request: Request):
         const before = revisionBefore(change);
         const present = await keyAt(cluster, key);
         if (present === undefined) {
-          const message = `the cluster has all of these keys that the latest state of ${source.name} has`;
           const hint = `deleted earlier: ${shownKey(key)}; --rev ${before} is from before that, and --since selects all deletions in a period`;
-          if (await backupsAt(location)) throw new ToolError('failed', message, { hint });
-          // By naming one file, the user has chosen its state, and the cluster has that state.
-          return onNotice?.(`Warning: ${message}; ${hint}`);
+          throw new ToolError('failed', message, { hint });
         }
-        const deleted = warning ? undefined : await knownKey(source, key, before);
+        const deleted = hintOfOther ? undefined : await knownKey(source, key, before);
         if (deleted !== undefined && differenceOf(deleted, present, 'lease'))
-          warning = `Warning: ${shownKey(key)} was deleted earlier, and exists again with other content; --rev ${before} --overwrite resets it`;
+          hintOfOther = `${shownKey(key)} was deleted earlier, and exists again with other content; --rev ${before} --overwrite resets it`;
       }
     }
   }
-  if (warning !== undefined) onNotice?.(warning);
+  if (hintOfOther !== undefined) throw new ToolError('failed', message, { hint: hintOfOther });
 }

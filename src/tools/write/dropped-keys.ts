@@ -38,7 +38,6 @@ export async function requireNoneDropped(
     const deletion = await findLastChange({
       ...search,
       source,
-      isBare: false,
       onlyDeletions: true,
     });
     const [run] = deletion?.runs ?? [];

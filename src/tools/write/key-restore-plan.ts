@@ -5,8 +5,6 @@ import type { DecodeOptions } from '../decoding/decode-value.js';
 import { BITMAPS } from '../kubernetes/objects/allocation-bitmap.js';
 import { RegistryWrites } from '../kubernetes/objects/registry-writes.js';
 import { type ObjectRestoreOptions, planRange } from '../kubernetes/objects/restore-objects.js';
-import { sourceAt } from '../sources/abilities.js';
-import { mayLackKeys, requireSound } from '../sources/completeness.js';
 import { eachKey, type KeySource, keyAt, type SourceRange } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
 import type { PlanBatch, WritePlan, Writer } from './apply-plan.js';
@@ -100,6 +98,7 @@ export class KeyPlan implements WritePlan {
   readonly dropsLostLeases: boolean;
   readonly leaseSeconds: WritePlan['leaseSeconds'];
   readonly takesLeased: boolean;
+  readonly source: KeySource;
   readonly #options: KeyRestoreOptions;
   readonly #hasLease = new Map<bigint, boolean>();
   #compacted: number | undefined;
@@ -108,6 +107,7 @@ export class KeyPlan implements WritePlan {
     const { from, lostLeases, replaces, deletesCreated = false } = options;
     this.#options = options;
     this.revision = revision;
+    this.source = from.source;
     this.dropsLostLeases = lostLeases === 'drop';
     this.leaseSeconds = lostLeases === 'grant' ? (id) => from.source.leaseSeconds(id) : undefined;
     this.takesLeased = replaces === 'all' || deletesCreated;
@@ -124,7 +124,6 @@ export class KeyPlan implements WritePlan {
     await writer.keys(this.#batches(objectWrites));
     for await (const planned of objects ? planRange(objectWrites, range, objects) : [])
       await writer.objects(planned);
-    writer.report.mayLackKeys = mayLackKeys(from.source);
   }
 
   /** Yields every key of the range that either side has, in order. */
@@ -169,18 +168,6 @@ export class KeyPlan implements WritePlan {
       }
       yield { writes: [...writes], leftOut };
     }
-  }
-
-  /**
-   * Throws if the source is damaged. A damaged file may have lost the record of a deletion, and so
-   * show a key that was deleted long ago. Damage is noticed only by reading, so the whole range is
-   * read once (by counting its keys) before the first key is written.
-   */
-  async requireSound(): Promise<void> {
-    const { from, range } = this.#options;
-    if ((await sourceAt(from.source, from.revision)).kind === 'cluster') return;
-    await from.source.count(range, from.revision);
-    await requireSound(from.source);
   }
 
   #isWritten(kind: KeyKind): boolean {

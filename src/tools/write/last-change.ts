@@ -1,4 +1,3 @@
-import { EMPTY_BYTES } from '../../base/bytes.js';
 import { prefixRange } from '../../base/key-range.js';
 import { shownKey } from '../../base/shown-key.js';
 import type { ToolError } from '../../base/tool-error.js';
@@ -10,7 +9,7 @@ import { lossesIn, NoChangeError, spanText } from '../sources/gaps.js';
 import { type KeyChange, keyHistory } from '../sources/key-history.js';
 import { inGrowingWindows } from '../sources/recent-windows.js';
 import { selectKeys } from '../sources/selected-objects.js';
-import { keyAt, type SourceChange } from '../sources/source.js';
+import type { SourceChange, SourceRange } from '../sources/source.js';
 import type { ChosenChanges, RevisionRun } from './touched-keys.js';
 
 /*
@@ -19,29 +18,22 @@ import type { ChosenChanges, RevisionRun } from './touched-keys.js';
  * the newest span first.
  */
 
-export interface ChangeSearch
-  extends Pick<ChosenChanges, 'source' | 'range' | 'selection' | 'onlyDeletions' | 'decoding'> {
-  /**
-   * Whether the key was given without `--prefix`, `--exact` or a final slash. `/app/db` then stands
-   * for that key, or else for the keys below `/app/db/`, but never for `/app/db2`.
-   */
-  readonly isBare: boolean;
-}
+export type ChangeSearch = Pick<
+  ChosenChanges,
+  'source' | 'range' | 'selection' | 'onlyDeletions' | 'decoding'
+>;
 
 export type LastChange = Pick<ChosenChanges, 'range' | 'runs'>;
 
 /** Finds the last change or deletion in a range. Heartbeats and statuses do not count. */
 export async function findLastChange(search: ChangeSearch): Promise<LastChange | undefined> {
-  const { source, isBare } = search;
-  const { key } = search.range;
-  const directory = prefixRange(Buffer.concat([key, Buffer.from('/')]));
-  for (const range of isBare ? [{ key, rangeEnd: EMPTY_BYTES }, directory] : [search.range]) {
-    const run = await lastRun({ ...search, range });
-    if (run !== undefined) return { range, runs: [run] };
-    // If a key of exactly this name exists, the user means it and not the directory.
-    if (await keyAt(source, key)) break;
-  }
-  return undefined;
+  const run = await lastRun(search);
+  return run && { range: search.range, runs: [run] };
+}
+
+/** Returns advice for a user who has named one key in vain, and may have meant a prefix. */
+export function prefixHint({ rangeEnd }: SourceRange): string | undefined {
+  return rangeEnd.length === 0 ? '--prefix takes all keys that begin with it' : undefined;
 }
 
 /** @throws ToolError if {@link findLastChange} finds none */
@@ -53,7 +45,7 @@ export async function lastChange(search: ChangeSearch): Promise<LastChange> {
 
 /** Returns the error for a search that has found nothing, with the likely reasons as its hint. */
 export async function noChangeError(search: ChangeSearch): Promise<ToolError> {
-  const { source, range, onlyDeletions, isBare } = search;
+  const { source, range, onlyDeletions } = search;
   const revisions = await source.revisions();
   const { compacted } = revisions;
   const gap = lossesIn(revisions).at(-1);
@@ -62,7 +54,7 @@ export async function noChangeError(search: ChangeSearch): Promise<ToolError> {
   const hints = [
     /^\d[\d.,]*$/.test(String(range.key)) && `"revert --rev ${range.key}" reverts a revision`,
     gap && `the history has a gap at ${spanText(gap)}`,
-    isBare && '--prefix takes all keys that begin with it',
+    prefixHint(range),
     compacted > 0 && '--from reads older changes from backups or a data directory',
   ];
   return new NoChangeError(

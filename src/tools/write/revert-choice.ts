@@ -1,9 +1,11 @@
+import { keyBytes } from '../../base/bytes.js';
+import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { lastUninstall } from '../kubernetes/objects/last-uninstall.js';
 import type { TimeOptions } from '../sources/time/time-report.js';
 import { type ChangeSearch, lastChange } from './last-change.js';
-import { runsBetween, type SpanEnds } from './runs-between.js';
-import type { ChosenChanges, RevisionRun } from './touched-keys.js';
+import { runsBetween, type Span, type SpanEnds } from './runs-between.js';
+import { type ChosenChanges, findTouchedKeys, type RevisionRun } from './touched-keys.js';
 
 /*
  * Users name what `revert` takes back in several ways, but its plan knows only lists of revisions.
@@ -27,6 +29,17 @@ interface RevertChoice extends ChangeSearch, Pick<TimeOptions, 'onNotice'> {
   readonly changes: WantedChanges;
 }
 
+/** A selected change may have been made on either side of a time that the user has named. */
+export class DoubtfulSpanError extends ToolError {
+  readonly readings: Span['readings'];
+
+  constructor(key: Buffer, others: number, { readings }: Span) {
+    const which = `${shownKey(key)}${others > 0 ? ` and ${others} more` : ''}`;
+    super('invalid-argument', `it is not known whether ${which} changed within that time`);
+    this.readings = readings;
+  }
+}
+
 /**
  * Returns the revisions to take back. The range and the selection may be narrower than the ones
  * that were asked for: a release, for example, is limited to the namespace from which it was
@@ -35,16 +48,15 @@ interface RevertChoice extends ChangeSearch, Pick<TimeOptions, 'onNotice'> {
  */
 export async function chooseRevert(
   request: RevertChoice,
-): Promise<Pick<ChosenChanges, 'range' | 'runs' | 'selection'>> {
-  const { source, changes, range, selection, decoding, onNotice } = request;
-  const times = { onNotice, decoding, registryPrefix: selection?.registryPrefix };
+): Promise<Pick<ChosenChanges, 'range' | 'runs' | 'selection'> & { isLastChange?: boolean }> {
+  const { source, changes, range, selection, decoding } = request;
   switch (changes.kind) {
     case 'revisions':
       return { range, selection, runs: changes.runs };
     case 'span':
-      return { range, selection, runs: await runsBetween(source, changes.ends, times) };
+      return { range, selection, runs: await certainRuns(request, changes.ends) };
     case 'last-change':
-      return { selection, ...(await lastChange(request)) };
+      return { selection, isLastChange: true, ...(await lastChange(request)) };
     case 'last-uninstall': {
       const uninstall = selection && (await lastUninstall(source, selection, decoding));
       if (uninstall === undefined) {
@@ -57,8 +69,25 @@ export async function chooseRevert(
       return {
         range,
         selection: uninstall.selection,
-        runs: await runsBetween(source, ends, times),
+        runs: await certainRuns({ ...request, selection: uninstall.selection }, ends),
       };
     }
   }
+}
+
+/**
+ * Returns the revisions of a span. Its times may be estimates, which matters only if a selected
+ * key has changed in the revisions that are in doubt.
+ * @throws DoubtfulSpanError
+ */
+async function certainRuns(request: RevertChoice, ends: SpanEnds): Promise<RevisionRun[]> {
+  const { source, selection, decoding, onNotice } = request;
+  const times = { onNotice, decoding, registryPrefix: selection?.registryPrefix };
+  const span = await runsBetween(source, ends, times);
+  if (span.doubtful.length === 0) return span.runs;
+  const chosen = { ...request, runs: span.doubtful };
+  const { keys } = await findTouchedKeys(chosen, await source.revisions());
+  const [first] = keys.keys();
+  if (first === undefined) return span.runs;
+  throw new DoubtfulSpanError(keyBytes(first), keys.size - 1, span);
 }

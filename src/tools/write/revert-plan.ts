@@ -1,6 +1,7 @@
 import { keyBytes, keyText } from '../../base/bytes.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
 import { addTo } from '../../base/maps.js';
+import type { Shortfall } from '../../base/shortfall.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
@@ -23,7 +24,7 @@ import {
   type StoredObject,
 } from '../kubernetes/objects/stored-object.js';
 import { extendTo, partsIn } from '../sources/abilities.js';
-import { requireStates } from '../sources/gaps.js';
+import { lossesIn, requireStates, spanText } from '../sources/gaps.js';
 import { type KeySource, keyAt, type SourceRevisions } from '../sources/source.js';
 import { type JudgeOptions, KeyJudge, type KeySides } from './judge-key.js';
 import {
@@ -58,6 +59,8 @@ export interface RevertOptions extends ChosenChanges, JudgeOptions {
   readonly takesLeased?: boolean | undefined;
   /** Whether deleted objects that the restored ones need are restored too. Default: false. */
   readonly addsDependencies?: boolean | undefined;
+  /** Whether the user has asked for the last change, and has named no revision. Default: false. */
+  readonly isLastChange?: boolean | undefined;
   readonly nowMillis: number;
 }
 
@@ -101,9 +104,29 @@ export async function planRevert(options: RevertOptions): Promise<RevertPlan> {
     revision,
     touched: touched.keys,
     routineCount: touched.routineCount,
+    shortfalls: gapShortfalls(options, revisions),
     objects: await comparison.planObjects(),
     steps: () => comparison.steps('plain keys'),
   };
+}
+
+/**
+ * Only the net difference across a gap is known. That is all that a revert of the whole gap needs.
+ * But it does not show the last change in the gap, nor what keys held when they were deleted there.
+ */
+function gapShortfalls(options: RevertOptions, revisions: SourceRevisions): Shortfall[] {
+  const { runs, onlyDeletions, isLastChange } = options;
+  if (!onlyDeletions && !isLastChange) return [];
+  const effect = onlyDeletions
+    ? 'keys get their values from before it, and those that were created and deleted within it are not restored'
+    : 'only the net difference across it is known, and not the last change';
+  return runs
+    .flatMap(({ first, last }) => lossesIn(revisions, first, last))
+    .map((gap) => ({
+      kind: 'lost-changes',
+      text: `the history has a gap at ${spanText(gap)}; ${effect}`,
+      hint: onlyDeletions ? undefined : `--rev ${gap.from}..${gap.to} reverts the gap as a whole`,
+    }));
 }
 
 /** @throws ToolError if a chosen revision is in the future, or if the state before it is gone */
@@ -132,6 +155,7 @@ export interface RevertPlan {
   readonly touched: TouchedKeys['keys'];
   /** The number of changes in the chosen revisions that are left to Kubernetes. */
   readonly routineCount: number;
+  readonly shortfalls: readonly Shortfall[];
   readonly objects: ObjectRevert;
   /**
    * Yields the steps for the plain keys, sorted by key. There may be a million of them, so the plan

@@ -1,15 +1,16 @@
 import { isLatest } from '../../base/recovery-target.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { lastUninstall } from '../kubernetes/objects/last-uninstall.js';
-import { requireLastChanges } from '../sources/completeness.js';
-import { gapAround, requireKnownKey } from '../sources/gaps.js';
+import { requireLastChanges, requireSound } from '../sources/completeness.js';
+import { gapAround, NoChangeError, requireKnownKey } from '../sources/gaps.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
 import { chosenStateOf, type TimeOptions, type WantedState } from '../sources/time/time-report.js';
-import { findDeletionInBackups } from './deletion-in-backups.js';
-import { lastChange } from './last-change.js';
+import { findDeletionInBackups, isStateMeant } from './deletion-in-backups.js';
+import { lastChange, prefixHint } from './last-change.js';
 import { runsBetween, type SpanEnds } from './runs-between.js';
 import type { ChosenChanges } from './touched-keys.js';
 
@@ -30,8 +31,6 @@ interface UndeleteRequest extends Pick<TimeOptions, 'onNotice'> {
    */
   readonly location: string | undefined;
   readonly range: SourceRange;
-  /** Whether the key was given without `--prefix`, `--exact` or a final slash. */
-  readonly isBare: boolean;
   readonly selection: Selection | undefined;
   /** The state that `--rev` or `--time` asks for. */
   readonly wanted: WantedState;
@@ -65,7 +64,7 @@ export async function chooseUndeletion(request: UndeleteRequest): Promise<Undele
   const { source, range, selection, wanted, period, decoding, onNotice } = request;
   const times = { decoding, registryPrefix: selection?.registryPrefix, onNotice, writes: true };
   if (period.since)
-    return { kind: 'deletions', range, runs: await runsBetween(source, period, times) };
+    return { kind: 'deletions', range, runs: (await runsBetween(source, period, times)).runs };
   const isStateChosen = !isLatest(wanted.state) || wanted.moment !== undefined;
   if (!isStateChosen) await requireLastChanges(source);
   const last = selection || isStateChosen ? undefined : await lastDeletion(request);
@@ -73,7 +72,7 @@ export async function chooseUndeletion(request: UndeleteRequest): Promise<Undele
   const state = await chosenStateOf(source, wanted, times);
   if (selection === undefined) {
     await requireKnownKey(source, range, state.revision);
-    for (const line of await warningsAbout(state, range)) onNotice?.(line);
+    await requireKeysToRestore(state, request);
     return { kind: 'keys', state };
   }
   const isRelease = (selection.content?.releases.length ?? 0) > 0 && !isStateChosen;
@@ -96,16 +95,15 @@ export async function chooseUndeletion(request: UndeleteRequest): Promise<Undele
 export function requireLatestState(source: KeySource): void {
   const lost = source.shortfalls().find(({ kind }) => kind === 'stale-end');
   if (lost === undefined) return;
-  throw new ToolError('failed', `the latest state of ${source.name} cannot be read: ${lost.text}`, {
-    hint: '"etcdkit backup list" shows the revisions that are left, and --rev chooses one',
-  });
+  const hint = '"etcdkit backup list" shows the revisions that are left, and --rev chooses one';
+  requireNoShortfall([{ ...lost, hint }], `the latest state of ${source.name} cannot be read`);
 }
 
 /** Returns undefined if the latest state of the source is meant. */
 async function lastDeletion(request: UndeleteRequest): Promise<Undeletion | undefined> {
-  const { source, range, isBare, decoding, location } = request;
+  const { source, range, decoding, location } = request;
   if (location === undefined || source === request.cluster) {
-    const last = await lastChange({ source, range, isBare, decoding, onlyDeletions: true });
+    const last = await lastChange({ source, range, decoding, onlyDeletions: true });
     return { kind: 'deletions', ...last };
   }
   // `--from` names another running cluster. Its deletions say nothing about what the target has
@@ -116,27 +114,33 @@ async function lastDeletion(request: UndeleteRequest): Promise<Undeletion | unde
 }
 
 /**
- * Returns warnings if the user has probably meant an earlier state, for example by naming the
- * revision of the deletion itself.
+ * Refuses a state that has nothing to bring back because the user has made a mistake: a mistyped
+ * prefix, or the revision of the deletion itself.
+ * @throws NoChangeError
  */
-async function warningsAbout(
+async function requireKeysToRestore(
   { source, revision }: SourceState,
-  range: SourceRange,
-): Promise<string[]> {
-  const lines: string[] = [];
+  request: UndeleteRequest,
+): Promise<void> {
+  const { range, onNotice } = request;
   const count = await source.count(range, revision);
   const revisions = await source.revisions();
   const hasEarlier =
     revision > Math.max(1, revisions.compacted) && !gapAround(revisions, revision - 1);
   if (hasEarlier && (await source.count(range, revision - 1)) > count) {
-    lines.push(
-      `Warning: revision ${revision} has itself deleted keys, and its state lacks them; --rev ${revision - 1} restores them`,
-    );
+    const message = `revision ${revision} has itself deleted keys, and its state lacks them`;
+    const hint = `--rev ${revision - 1} restores them`;
+    if (!(await isStateMeant({ ...request, source }, revision)))
+      throw new NoChangeError('failed', message, { hint });
+    // The state has keys to restore, as when the last of two deletions is taken back.
+    onNotice?.(`Warning: ${message}; ${hint}`);
   }
-  if (count === 0) {
-    lines.push(
-      `${source.name} has none of these keys at revision ${revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before; --since selects all deletions in a period`,
-    );
-  }
-  return lines;
+  if (count > 0) return;
+  await requireSound(source);
+  const hints = [
+    prefixHint(range),
+    '"etcdkit history" shows when they were deleted, and --rev takes the revision before; --since selects all deletions in a period',
+  ];
+  const message = `${source.name} has none of these keys at revision ${revision}`;
+  throw new NoChangeError('failed', message, { hint: hints.filter(Boolean).join('\n') });
 }

@@ -30,7 +30,8 @@ export function revertWords(
   const list = runs.map(([first, last]) => (first === last ? first : `${first}..${last}`));
   const word = key === undefined ? '' : argumentText(key);
   const operand = word.startsWith('-') ? ['--', word] : [word];
-  const only = word === '' ? [] : isPrefix ? operand : ['--exact', '--', word];
+  const prefixFlag = word.endsWith('/') ? [] : ['--prefix'];
+  const only = word === '' ? [] : isPrefix ? [...prefixFlag, ...operand] : ['--exact', '--', word];
   return ['etcdkit', 'revert', `--rev=${list.join()}`, ...connection, ...only];
 }
 

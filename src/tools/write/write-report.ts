@@ -1,11 +1,13 @@
+import { requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
 import type { ConditionalWrite, WriteResult } from '../../client/bulk-write.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RestorePlan } from '../kubernetes/objects/object-restore-plan.js';
 import type { RestoreResult } from '../kubernetes/objects/object-writer.js';
+import { type Acceptance, type Remedies, stopsPlan, writeShortfalls } from './write-shortfalls.js';
 
 /*
  * What can become of a key in a write, and the report in which `apply-plan.ts` collects that. The
- * commands print the report, and choose their exit code by it.
+ * commands print the report, and then call its `requireComplete`.
  */
 
 /** A report names at most this many of the keys that are not as wanted. */
@@ -73,14 +75,20 @@ export class WriteReport {
   writtenObjects = 0;
   /** Undefined if the plan grants no leases. */
   grantedLeases: number | undefined;
-  /** Whether keys may be missing from the plan, because its source does not show them. */
-  mayLackKeys = false;
+  /** The shortfalls that are not the outcome of one key: those of the source, and of objects. */
+  readonly found: Shortfall[] = [];
+  /** Whether the plan was not begun, because it had a shortfall that the user has to decide on. */
+  isStopped = false;
   /** The command line that takes the writes back. */
   undo: string | undefined;
   readonly #counts = new Map<KeyResult, number>();
+  readonly #accepted: Acceptance;
+  readonly #remedies: Remedies;
 
-  constructor(isDryRun: boolean) {
+  constructor(isDryRun: boolean, accepted: Acceptance, remedies: Remedies) {
     this.isDryRun = isDryRun;
+    this.#accepted = accepted;
+    this.#remedies = remedies;
   }
 
   /** The number of keys and objects that were written or deleted. */
@@ -90,8 +98,37 @@ export class WriteReport {
 
   /** Whether everything is as the plan wanted. */
   get isComplete(): boolean {
-    const lacksObjects = this.objects.some(({ isComplete }) => !isComplete);
-    return this.notWritten.length === 0 && !lacksObjects && !this.mayLackKeys;
+    return this.notWritten.length === 0 && this.found.length === 0;
+  }
+
+  /** What is left undone, without what the user has accepted. */
+  get shortfalls(): Shortfall[] {
+    return writeShortfalls(this, this.#accepted, this.#remedies);
+  }
+
+  /** For the report of a dry run: whether a real run would not begin. */
+  get wouldStop(): boolean {
+    return this.shortfalls.some(stopsPlan);
+  }
+
+  /** @throws ShortfallError if there is a shortfall */
+  requireComplete(): void {
+    const wouldBe = this.isDryRun && this.wouldStop ? 'nothing would be written' : undefined;
+    requireNoShortfall(this.shortfalls, this.isStopped ? 'nothing was written' : wouldBe);
+  }
+
+  /** Turns the report of a dry run into that of a real run that has not begun. */
+  stopped(): WriteReport {
+    const report = new WriteReport(false, this.#accepted, this.#remedies);
+    report.isStopped = true;
+    report.grantedLeases = this.grantedLeases && 0;
+    report.found.push(...this.found);
+    report.notWritten.push(...this.notWritten);
+    for (const [result, count] of this.#counts)
+      if (result !== 'written') report.#counts.set(result, count);
+    const result = { restored: [], replaced: [], failed: [] };
+    report.objects.push(...this.objects.map((each) => ({ ...each, result, isComplete: false })));
+    return report;
   }
 
   /** Counts the keys with one of these results. The restores in `objects` are not included. */

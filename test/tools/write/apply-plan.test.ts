@@ -12,6 +12,7 @@ import {
 import { planKeyRestore } from '../../../src/tools/write/key-restore-plan.js';
 import { Undo } from '../../../src/tools/write/undo.js';
 import { MAX_NAMED_KEYS, WriteReport } from '../../../src/tools/write/write-report.js';
+import { FLAG_REMEDIES } from '../../../src/tools/write/write-shortfalls.js';
 import { PATIENT_COMMAND } from '../../support/patience.js';
 import { runCommand } from '../../support/run-command.js';
 import { server } from '../cluster/mirror/scene.js';
@@ -129,8 +130,12 @@ it('uses a lease that was granted meanwhile, and grants none that the source lac
 it('takes no error for an answer, and writes nothing from an unsound source', async () => {
   const { client, contents } = await server();
   const error = new Error('failed');
-  const requireSound = () => Promise.reject(error);
-  await expect(applyPlan({ ...LEASED, requireSound }, { client })).rejects.toBe(error);
+  const damage = { kind: 'damaged-file', text: 'it is damaged' } as const;
+  const report = await applyPlan(
+    { ...LEASED, shortfalls: [damage] },
+    { client, allowsIncomplete: true },
+  );
+  expect(report).toMatchObject({ isStopped: true, written: 0, shortfalls: [damage] });
   vi.spyOn(client.kv, 'txn').mockRejectedValueOnce(error);
   await expect(applyPlan(LEASED, { client })).rejects.toBe(error);
   vi.spyOn(client.lease, 'grant').mockRejectedValueOnce(error);
@@ -183,7 +188,7 @@ it('undoes no key that was unchanged', async () => {
 });
 
 it('counts all keys that are not written, and names only so many', () => {
-  const report = new WriteReport(false);
+  const report = new WriteReport(false, {}, FLAG_REMEDIES);
   for (let at = 0; at <= MAX_NAMED_KEYS; at++)
     report.add({ key: Buffer.from('k'), result: 'kept' });
   expect([report.count('kept'), report.notWritten.length]).toEqual([

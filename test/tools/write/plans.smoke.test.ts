@@ -13,6 +13,7 @@ import {
 import { lastChange } from '../../../src/tools/write/last-change.js';
 import { planRevert, type RevertOptions } from '../../../src/tools/write/revert-plan.js';
 import { WriteReport } from '../../../src/tools/write/write-report.js';
+import { FLAG_REMEDIES } from '../../../src/tools/write/write-shortfalls.js';
 import { startSite } from './site.js';
 
 const range = prefixRange('a/');
@@ -63,7 +64,7 @@ async function scene() {
 async function batchSizes(plan: WritePlan): Promise<number[]> {
   const sizes: number[] = [];
   const writer: Partial<Writer> = {
-    report: new WriteReport(true),
+    report: new WriteReport(true, {}, FLAG_REMEDIES),
     record: async () => {},
     async keys(batches) {
       for await (const { writes, leftOut = [] } of batches)
@@ -217,8 +218,7 @@ it.each([
 
 it('the search for a last change gives only the hints that apply', async () => {
   const { source } = await scene();
-  const search = (key: string) =>
-    lastChange({ source, range: prefixRange(key), decoding: {}, isBare: false });
+  const search = (key: string) => lastChange({ source, range: prefixRange(key), decoding: {} });
   for (const key of ['k', 'k1', '1k'])
     await expect(search(key)).rejects.toMatchObject({
       message: `one shows no change of ${key}`,

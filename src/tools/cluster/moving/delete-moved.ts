@@ -1,3 +1,5 @@
+import { requireNoShortfall } from '../../../base/shortfall.js';
+import { GrpcCode, RpcError } from '../../../protocol/proto/errors.js';
 import type { DeleteAtSourceResponse } from '../../../protocol/proto/gen/etcdkitpb/follow.js';
 
 /*
@@ -10,6 +12,16 @@ import type { DeleteAtSourceResponse } from '../../../protocol/proto/gen/etcdkit
  * Has the promoted cluster delete some of the moved keys at its source, from the key `start` on.
  */
 type DeleteFrom = (start: Buffer) => Promise<DeleteAtSourceResponse>;
+
+/**
+ * A promoted cluster refuses the deletion if the source has keys that may never have been moved.
+ * @throws ShortfallError if the error is that refusal
+ */
+export function refuseConflict(error: unknown): void {
+  if (!(error instanceof RpcError) || error.code !== GrpcCode.FailedPrecondition) return;
+  const [, text] = /^etcdkit: (.*)/s.exec(error.message) ?? [];
+  if (text !== undefined) requireNoShortfall([{ kind: 'conflict', text }]);
+}
 
 /** Deletes all moved keys at the source, and yields the number that each call has deleted. */
 export async function* deleteMovedKeys(deleteFrom: DeleteFrom): AsyncGenerator<number> {

@@ -9,7 +9,6 @@ import { selectKeys } from '../../sources/selected-objects.js';
 import type { KeySource, SourceRange } from '../../sources/source.js';
 import { deletedObjects, StateNotFoundError } from './last-deletions.js';
 import { type PlanOptions, planRestore, type RestorePlan } from './object-restore-plan.js';
-import type { RestoreResult } from './object-writer.js';
 import { type PastObjects, pastObjectsOfRange, selectedPastObjects } from './past-objects.js';
 import { Registry } from './registry.js';
 import type { RegistryWrites } from './registry-writes.js';
@@ -102,15 +101,6 @@ export async function* planRange(
 /** Returns the dependencies that are missing after the restore. */
 export function unmetDependencies({ dependencies, writes }: RestorePlan): StoredObject[] {
   return dependencies.map(({ object }) => object).filter((object) => !writes.has(object));
-}
-
-/**
- * Whether a restore has brought back all that was asked for, in working order.
- * @param result if undefined, the answer is whether the plan would do so
- */
-export function isComplete(plan: RestorePlan, result?: RestoreResult): boolean {
-  const lacks = [plan.refused, plan.impaired, unmetDependencies(plan), result?.failed ?? []];
-  return lacks.every(({ length }) => length === 0);
 }
 
 /** The selected objects in one source. */

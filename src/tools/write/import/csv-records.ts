@@ -13,8 +13,10 @@ const SEPARATOR_LINE = /^sep=(.)\r?\n/i;
 const UNKNOWN_FORMAT =
   'it is not a JSON object as "get -w jsonl" prints it, nor YAML, nor the heading of a table with the columns key and value';
 const ONLY_SPACES = 'the columns are separated only by spaces; use commas, semicolons or tabs';
-const SPACES_KEPT = 'the spaces around a key are stored with it';
-const QUOTES_KEPT = 'single quotes are stored with the text; only double quotes enclose a cell';
+const SPACES_AROUND_KEY =
+  'the key begins or ends with a space; remove that, or import such a key from JSON';
+const SINGLE_QUOTES =
+  'only double quotes enclose a cell; to store single quotes, write the first one twice';
 const APOSTROPHE_REMOVED =
   'the apostrophe that keeps a spreadsheet from converting a cell is not stored; write two to store one';
 
@@ -131,20 +133,20 @@ function exportedText(written: string): string {
 }
 
 /**
- * Returns the key or value in a cell of a table that `get` has not written. Warns if the cell has
- * spaces or apostrophes that its author may have meant differently.
+ * Returns the key or value in a cell of a table that `get` has not written.
+ * @throws RecordError if the cell has spaces or quotes that its author may have meant differently
  */
 function handWrittenText(
   column: 'key' | 'value',
   written: string,
   warn: (text: string) => void,
 ): string {
-  if (column === 'key' && /^ | $/.test(written)) warn(SPACES_KEPT);
+  if (column === 'key' && /^ | $/.test(written)) throw new RecordError(SPACES_AROUND_KEY);
   const plain = unprotectedText(written);
   if (plain === written) return written;
   // The cell begins with an apostrophe, which usually keeps a spreadsheet from converting it. But
   // in a cell like `'007'`, a person has meant the apostrophes as quotes.
-  const isQuoted = /^'[^']*'$/.test(written);
-  warn(isQuoted ? QUOTES_KEPT : APOSTROPHE_REMOVED);
-  return isQuoted ? written : plain;
+  if (/^'[^']*'$/.test(written)) throw new RecordError(SINGLE_QUOTES);
+  warn(APOSTROPHE_REMOVED);
+  return plain;
 }

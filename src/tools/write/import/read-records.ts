@@ -38,8 +38,9 @@ export async function* readRecords(
       yield writes;
     }
     decoder.end();
-    if (count === 0)
-      options.warn?.(head.trim() === '' ? 'the input is empty' : 'the input has no keys');
+    // An empty input usually comes from an export that has failed.
+    if (count === 0 && !decoder.isWholeAnswer)
+      throw new RecordError(head.trim() === '' ? 'the input is empty' : 'the input has no keys');
   } finally {
     await stream.return(undefined);
   }

@@ -64,6 +64,8 @@ export const COUNT_ONLY = 'it has a count but no keys, as the output of "get --c
  * So the decoder counts the evidence of all records, and {@link end} refuses an ambiguous file.
  */
 export class RecordDecoder {
+  /** Whether the file has the summary of `diff` or the header of `get`, and so may have no keys. */
+  isWholeAnswer = false;
   readonly #options: RecordOptions;
   /**
    * Counts the records of the formats in which an empty value looks like one that `--keys-only` has
@@ -117,6 +119,7 @@ export class RecordDecoder {
       if ('count' in record) throw new RecordError(COUNT_ONLY);
       if (!('summary' in record)) throw new RecordError(NO_KEY);
       this.#lacksSummary = false;
+      this.isWholeAnswer = true;
       return [];
     }
     return ['added', 'removed', 'changed'].includes(String(record.kind))
@@ -175,6 +178,16 @@ export class RecordDecoder {
         `it has the form of etcd's JSON, but only some keys and values are base64; ${CHOOSE_ENCODING}`,
       );
     }
+    if (this.#lacksSummary) {
+      throw new RecordError(
+        'the differences do not end with the summary of diff, so some may be missing; if you have chosen some of them, keep its last line',
+      );
+    }
+    if (this.#ignored.size > 0 && this.#records === 1) {
+      throw new RecordError(
+        `it may be one record, or a map whose names include "key" and ${[...this.#ignored].map(shownText).join(', ')}; remove the other fields of a record, or write each key of a map as {"key": NAME, "value": VALUE}`,
+      );
+    }
     if (this.#mapKeys.size > 0 && this.#records > 0) {
       const [name = ''] = this.#mapKeys;
       throw new RecordError(`among the records, the object with ${shownText(name)} has no "key"`);
@@ -192,9 +205,6 @@ export class RecordDecoder {
     }
     if (this.#consulFlags > 0) {
       warn?.(`etcd has no place for Consul's flags; entries that have some: ${this.#consulFlags}`);
-    }
-    if (this.#lacksSummary) {
-      warn?.('the differences do not end with the summary of diff, so some may be missing');
     }
   }
 
@@ -218,6 +228,7 @@ export class RecordDecoder {
     if (all > 0 && withValue === 0 && !this.#options.hasEmptyValues) {
       throw new RecordError(`no key has a value, ${KEYS_ONLY}`);
     }
+    this.isWholeAnswer = true;
     return writes;
   }
 

@@ -51,10 +51,11 @@ export async function* yamlRecords(
   const document = splitter.open.text + rest;
   inLine(firstLine, () => refuseCutOff(document, rest, hasCopies));
   // If the output of `get` is cut off within its first value, it looks like a hand-written record
-  // without a last line break. The two cannot be told apart, so this is only a warning.
+  // without a last line break. The two cannot be told apart.
   if (rest.trim() !== '' && /^---\nkey: /.test(document) && !/^version: /m.test(document)) {
-    const warning = 'it has no line break; if get wrote the file, it is cut off';
-    decoder.warnAt(splitter.lineCount + 1, warning);
+    throw new RecordError(
+      `line ${splitter.lineCount + 1}: the file may be cut off; if it is not, end it with a line break`,
+    );
   }
   yield decodeDocument(document, firstLine, decoder);
 }

@@ -1,7 +1,9 @@
+import { counted } from '../../../base/counted.js';
 import { increment } from '../../../base/maps.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { pause } from '../../../base/platform/time/pause.js';
 import { overlap, type RangeBounds } from '../../../base/range-bounds.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import type { LogOutcomes } from '../../../member/replay/outcomes/log-outcomes.js';
@@ -48,8 +50,8 @@ const REFUSALS: readonly GrpcCode[] = [
 ];
 
 /**
- * The errors that mean that the user is not logged in or lacks a permission. Other refusals are an
- * expected result of a replay, because the two clusters differ in their keys and leases.
+ * The errors that mean that the user is not logged in or lacks a permission. Other refusals come
+ * from the differences between the keys and leases of the two clusters.
  */
 const DENIALS = ['PermissionDenied', 'UserEmpty'] as const;
 
@@ -121,6 +123,19 @@ export class LogReplay {
   /** Whether the other cluster has refused a request because the user may not make it. */
   get wasDenied(): boolean {
     return DENIALS.some((name) => this.counts.refused.has(etcdError(name).message));
+  }
+
+  /** The requests that have not had their original effect in the other cluster. */
+  get shortfalls(): Shortfall[] {
+    const { refused, otherBranch } = this.counts;
+    const found = [...refused].map(
+      ([error, count]): Shortfall => ({
+        kind: 'not-written',
+        text: `the cluster has refused ${counted(count, 'request')}: ${error}`,
+      }),
+    );
+    const text = `the comparisons of ${counted(otherBranch, 'transaction')} have failed`;
+    return otherBranch === 0 ? found : [...found, { kind: 'conflict', text }];
   }
 
   /**
@@ -311,7 +326,7 @@ function omissionOf(outcome: Outcome, isLease: boolean): 'refused' | 'withoutEff
   return isInVain ? 'withoutEffect' : undefined;
 }
 
-function decoded(data: Buffer): InternalRequest | undefined {
+export function decoded(data: Buffer): InternalRequest | undefined {
   try {
     return decodeInternalRaftRequest(Buffer.from(data));
   } catch (error) {
@@ -321,7 +336,7 @@ function decoded(data: Buffer): InternalRequest | undefined {
   }
 }
 
-function writeOf({ kind, request }: InternalRequest): LoggedRequest | undefined {
+export function writeOf({ kind, request }: InternalRequest): LoggedRequest | undefined {
   switch (kind) {
     case 'put':
       return { kind, request: PutRequest.decode(request) };

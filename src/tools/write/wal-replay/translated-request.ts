@@ -206,6 +206,17 @@ export function touchedKeys({ kind, request }: LoggedRequest): RangeBounds[] {
   return kind === 'deleteRange' ? [boundsOf(request)] : transactionKeys(request);
 }
 
+/** Returns the keys that a request may change. */
+export function writtenKeys(logged: LoggedRequest): RangeBounds[] {
+  if (logged.kind !== 'txn') return touchedKeys(logged);
+  const keys: RangeBounds[] = [];
+  forEachOperation({ $case: 'requestTxn', value: logged.request }, (operation) => {
+    const write = writeOf(operation);
+    if (write !== undefined) keys.push(keysOf(write));
+  });
+  return keys;
+}
+
 function transactionKeys(value: TxnRequest): RangeBounds[] {
   const keys: RangeBounds[] = [];
   forEachOperation({ $case: 'requestTxn', value }, (operation) => {

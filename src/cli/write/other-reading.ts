@@ -1,0 +1,41 @@
+import type { Flags } from '../../base/flags/declaration.js';
+import { shellWord } from '../../base/shell-word.js';
+import { withoutUrlSecrets } from '../../base/url-secrets.js';
+import type { CommandLine } from '../frame/args/flag-set.js';
+import { GLOBAL_FLAGS } from '../frame/catalog/global-flags.js';
+import { connectionFlags } from './undo-command.js';
+
+interface Reading {
+  readonly positionals: readonly string[];
+  readonly added?: readonly string[];
+  /** The names of the user's flags that are left out. */
+  readonly without?: readonly string[];
+}
+
+/**
+ * Returns a command line for one reading of an ambiguous one, ready to paste. It repeats the user's
+ * flags, except for passwords.
+ */
+export function lineOfReading(
+  command: string,
+  declared: Flags,
+  input: CommandLine,
+  { positionals, added = [], without = [] }: Reading,
+): string {
+  const all: Flags = { ...GLOBAL_FLAGS, ...declared };
+  const connection = connectionFlags(input);
+  const isRepeated = (name: string): boolean =>
+    ![...without, 'password'].includes(name) &&
+    !connection.some((word) => word.startsWith(`--${name}=`));
+  const own = [...input.given].filter(isRepeated).flatMap((name) =>
+    [input.flags[name]].flat().map((value) => {
+      if (value === true) return `--${name}`;
+      const text = `${value}${all[name]?.kind === 'duration' ? 'ms' : ''}`;
+      return `--${name}=${withoutUrlSecrets(text)}`;
+    }),
+  );
+  const flags = [...added, ...own, ...connection];
+  const isPlain = positionals.every((word) => !word.startsWith('-'));
+  const words = isPlain ? [...positionals, ...flags] : [...flags, '--', ...positionals];
+  return `etcdkit ${command} ${words.map(shellWord).join(' ')}`;
+}

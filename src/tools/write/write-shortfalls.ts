@@ -1,0 +1,103 @@
+import { counted } from '../../base/counted.js';
+import type { Shortfall, ShortfallKind } from '../../base/shortfall.js';
+import { shownKey } from '../../base/shown-key.js';
+import { type CheckedSource, Completeness } from '../sources/completeness.js';
+import type { KeyResult, WriteReport } from './write-report.js';
+
+/*
+ * Says what a write has left undone, in the same way for every command. Some of that is for the
+ * user to decide: a conflict, a lost lease, and a source that may lack keys. These stop a plan
+ * before its first write, unless the user has accepted them.
+ */
+
+/** The shortfalls that the user has accepted. All default to false. */
+export interface Acceptance {
+  /** Keys that have another content, or that a live lease holds, may stay as they are. */
+  readonly keepsExisting?: boolean | undefined;
+  /** Keys whose lease is gone may be left out. */
+  readonly skipsLostLeases?: boolean | undefined;
+  /** The source may lack keys or changes. */
+  readonly allowsIncomplete?: boolean | undefined;
+}
+
+/** How the user settles each of these. That differs between commands, and from the library. */
+export type Remedies = Readonly<Record<keyof Acceptance, string>>;
+
+export const FLAG_REMEDIES: Remedies = {
+  keepsExisting: '--overwrite replaces them, and --keep-existing leaves them as they are',
+  skipsLostLeases:
+    '--skip-lost-leases leaves those keys out, and --without-leases writes them without a lease',
+  allowsIncomplete: '--allow-incomplete writes what the source has',
+};
+
+/** The ways in which a source may lack keys, although what it has is not damaged. */
+const INCOMPLETE: readonly ShortfallKind[] = [
+  'missing-in-log',
+  'lost-changes',
+  'unread',
+  'unconfirmed',
+];
+
+const CONFLICTS: readonly KeyResult[] = ['kept', 'newer', 'held', 'changed-again'];
+
+/**
+ * Returns the reasons for which the keys that were read from a source may be wrong or too few. Two
+ * kinds are no such reason. The states that are read past an unusable backup are right, and its
+ * revisions show as a gap. And `requireLastChanges` has refused a database that may be out of
+ * date, unless the user has named a revision that it has.
+ */
+export async function sourceShortfalls(source: CheckedSource): Promise<Shortfall[]> {
+  const { shortfalls } = await Completeness.of(source);
+  return shortfalls.filter(({ kind }) => kind !== 'unusable-backup' && kind !== 'stale-database');
+}
+
+/**
+ * Whether a plan is not begun because of a shortfall. Only a key that no flag can get written, such
+ * as one that is too large, does not keep the others back.
+ */
+export function stopsPlan({ kind }: Shortfall): boolean {
+  return kind !== 'not-written';
+}
+
+/** Returns the shortfalls of a report that the user has not accepted. */
+export function writeShortfalls(
+  report: WriteReport,
+  accepted: Acceptance,
+  remedies: Remedies,
+): Shortfall[] {
+  const found: Shortfall[] = [];
+  const add = (kind: ShortfallKind, results: readonly KeyResult[], what: string, hint?: string) => {
+    const count = report.count(...results);
+    if (count === 0) return;
+    const first = report.notWritten.find(({ result }) => results.includes(result));
+    const example = first ? ` (${shownKey(first.key)}${count > 1 ? ', ...' : ''})` : '';
+    found.push({ kind, text: `${what}: ${counted(count, 'key')}${example}`, hint });
+  };
+  if (!accepted.keepsExisting) add('conflict', CONFLICTS, 'in conflict', remedies.keepsExisting);
+  if (!accepted.skipsLostLeases)
+    add('lost-lease', ['no-lease'], 'the lease is gone', remedies.skipsLostLeases);
+  add(
+    'not-written',
+    ['too-large'],
+    'too large to be written',
+    "raise the server's --max-request-bytes and, above 2 MiB, that of this command; then repeat it",
+  );
+  add(
+    'not-written',
+    ['deleted-again'],
+    'deleted again',
+    'a client is still deleting keys, or their lease has ended; stop that, and repeat the command',
+  );
+  add('not-written', ['refused', 'object'], 'not written');
+  for (const each of report.found) {
+    if (each.kind === 'conflict') {
+      if (!accepted.keepsExisting) found.push(withRemedy(each, remedies.keepsExisting));
+    } else if (!INCOMPLETE.includes(each.kind)) found.push(each);
+    else if (!accepted.allowsIncomplete) found.push(withRemedy(each, remedies.allowsIncomplete));
+  }
+  return found;
+}
+
+function withRemedy(shortfall: Shortfall, remedy: string): Shortfall {
+  return { ...shortfall, hint: shortfall.hint ? `${shortfall.hint}\n${remedy}` : remedy };
+}
