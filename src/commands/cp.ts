@@ -2,13 +2,14 @@ import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import { stateAt } from '../cli/sources/chosen-time.js';
+import { noticesOn } from '../cli/sources/named-source.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { COPY_FLAGS, copyNames, runCopy } from '../cli/write/copy-command.js';
 import { INCOMPLETE_FLAG, writeTarget } from '../cli/write/write-target.js';
 import { requireKnownKey } from '../tools/sources/gaps.js';
+import { certainState } from '../tools/write/certain-state.js';
 
 const FLAGS = {
   ...COPY_FLAGS,
@@ -56,7 +57,8 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
     await this.withKeys(isLocal ? [] : [request], scope, async ([source], session) => {
       const named = { given, flags: { ...flags, to: names.place } };
       const target = await writeTarget(await session.at(names.place), named, terminal);
-      const state = source && (await stateAt(source, wanted, { ...target, writes: true }));
+      const asked = { ...target, range: scope, onNotice: noticesOn(terminal) };
+      const state = source && (await certainState(source, wanted, asked));
       if (state) await requireKnownKey(state.source, scope, state.revision);
       await runCopy({ ...names, ...state, deletesOriginals: false }, target);
     });

@@ -8,11 +8,13 @@ import { requireLastChanges, requireSound } from '../sources/completeness.js';
 import { gapAround, NoChangeError, requireKnownKey } from '../sources/gaps.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
-import { chosenStateOf, type TimeOptions, type WantedState } from '../sources/time/time-report.js';
+import type { TimeOptions, WantedState } from '../sources/time/time-report.js';
+import { certainState } from './certain-state.js';
 import { findDeletionInBackups, isStateMeant } from './deletion-in-backups.js';
 import { lastChange, prefixHint } from './last-change.js';
 import { runsBetween, type SpanEnds } from './runs-between.js';
 import type { ChosenChanges } from './touched-keys.js';
+import type { Acceptance } from './write-shortfalls.js';
 
 /*
  * Decides what `undelete` brings back. Depending on the flags and on what the source has, that is
@@ -20,7 +22,9 @@ import type { ChosenChanges } from './touched-keys.js';
  * written here.
  */
 
-interface UndeleteRequest extends Pick<TimeOptions, 'onNotice'> {
+interface UndeleteRequest
+  extends Pick<TimeOptions, 'onNotice'>,
+    Pick<Acceptance, 'allowsIncomplete'> {
   readonly source: KeySource;
   /** The cluster that is written to. */
   readonly cluster: KeySource;
@@ -69,7 +73,7 @@ export async function chooseUndeletion(request: UndeleteRequest): Promise<Undele
   if (!isStateChosen) await requireLastChanges(source);
   const last = selection || isStateChosen ? undefined : await lastDeletion(request);
   if (last) return last;
-  const state = await chosenStateOf(source, wanted, times);
+  const state = await certainState(source, wanted, request);
   if (selection === undefined) {
     await requireKnownKey(source, range, state.revision);
     await requireKeysToRestore(state, request);

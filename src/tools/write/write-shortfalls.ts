@@ -98,6 +98,6 @@ export function writeShortfalls(
   return found;
 }
 
-function withRemedy(shortfall: Shortfall, remedy: string): Shortfall {
+export function withRemedy(shortfall: Shortfall, remedy: string): Shortfall {
   return { ...shortfall, hint: shortfall.hint ? `${shortfall.hint}\n${remedy}` : remedy };
 }

@@ -272,7 +272,8 @@ describeReleases('the commands that write keys', ['main'], (release) => {
   it('write nothing from a history with a gap, unless the gap is named or accepted', async () => {
     const cluster = await startRealEtcd({ release });
     onTestFinished(() => cluster.stop());
-    change(cluster, '/gap/a=1', '/gap/b=1');
+    // A key that has stayed shows that the snapshot is of this history.
+    change(cluster, '/stays=1', '/gap/a=1', '/gap/b=1');
     const file = join(await tempDir(), 'snapshot.db');
     cluster.ctl(['snapshot', 'save', file]);
     const first = change(cluster, '/gap/a=2');
@@ -284,7 +285,8 @@ describeReleases('the commands that write keys', ['main'], (release) => {
     expect([code, change(cluster)], stderr).toEqual([7, last]);
     expect(stderr).toContain(`--rev ${first}..${last} reverts the gap`);
     expect(await line('revert /gap/b --allow-incomplete')).toMatchObject({ code: 0 });
-    expect(await line(`revert --rev=${first}..${last}`)).toMatchObject({ code: 0 });
+    const whole = await line(`revert --rev=${first}..${last}`);
+    expect(whole.code, whole.stderr).toBe(0);
     expect(contents(cluster, '/gap/')).toEqual(['/gap/a=1', '/gap/b=1']);
   });
 });
