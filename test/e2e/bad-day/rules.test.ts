@@ -145,6 +145,33 @@ describe('the exit code is the documented one', () => {
   });
 });
 
+it('-w jsonl gives objects without rounded ids wherever -w json works', async () => {
+  const rows = ROWS.filter(
+    ({ command, line, isEndless, stopAt, follower, peer }) =>
+      commands[command.replaceAll(' ', ':')]?.formats?.includes('json') &&
+      !(isEndless || stopAt || follower || peer === 'tls' || /=-$|^OUT/.test(line)) &&
+      !/^(ui|wal follow|fault)$/.test(command),
+  );
+  expect(rows.length).toBeGreaterThan(40);
+  const isRounded = (value: unknown): boolean =>
+    typeof value === 'object'
+      ? Object.values(value ?? {}).some(isRounded)
+      : typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  for (const row of rows) {
+    const own = await startSeeded();
+    const IN = await tempDir();
+    await cp(inputs.path, IN, { recursive: true });
+    const flags = [...PATIENT_FLAGS, '-w=jsonl'];
+    const ran = await runRow(row, { IN, LINK: own.endpoint }, flags).finally(() => own.stop());
+    const title = `${row.command} ${row.line}: ${ran.stderr}`;
+    expect.soft(ran.exitCode, title).not.toBe(4);
+    for (const line of ran.stdout.split('\n').filter(Boolean)) {
+      expect.soft(line, title).toMatch(/^\{.*\}$/);
+      if (line.startsWith('{')) expect.soft(isRounded(JSON.parse(line)), title + line).toBe(false);
+    }
+  }
+});
+
 describe('a pipe', () => {
   /** Returns a pipe that delivers its content once. A second reader would wait for ever. */
   async function pipeOf(content: string): Promise<string> {

@@ -178,6 +178,6 @@ Flags:
     expect(stdout).toBe('');
     expect(stderr).toMatch(new RegExp(`^Error: unknown command "${word}" for "etcdkit ${group}"`));
     expect(stderr).toContain(`\n  etcdkit ${group} ${meant} x\n`);
-    expect(exitCode).toBe(1);
+    expect(exitCode).toBe(128);
   });
 });

@@ -176,7 +176,7 @@ describe('a wrong guess', () => {
 
   it('is corrected by a command that starts without oclif', async () => {
     const { stderr, exitCode } = await runBinary('etcdkit', ['get', 'k', '-o', 'json']);
-    expect([suggestedIn(stderr), exitCode]).toEqual([['get k -w json'], 1]);
+    expect([suggestedIn(stderr), exitCode]).toEqual([['get k -w json'], 128]);
   });
 
   it('gets only what etcdctl says under that name', async () => {

@@ -100,7 +100,7 @@ describe('a plugin', () => {
     const { stderr, exitCode } = await installed.run(['recent'], environment);
     expect([stderr.split('\n')[0], exitCode]).toEqual([
       'Error: unknown command "recent" for "etcdkit"',
-      1,
+      128,
     ]);
   });
 
