@@ -10,6 +10,7 @@ import { CONFIRM_FLAGS, keysAfterSource, prefixFlag } from '../frame/args/gramma
 import { requireAtMostOne } from '../frame/args/time-flags.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-flags.js';
 import { SOURCE_FLAGS } from '../sources/source-flags.js';
+import { INCOMPLETE_FLAG, SKIP_FLAGS } from '../write/write-target.js';
 import { TAG_FLAG } from './store-arguments.js';
 
 /*
@@ -84,6 +85,8 @@ const PARTIAL_FLAGS = {
     "into a cluster: grant the backup's leases that the cluster lacks (default: if the backup is of another cluster)",
   ),
   'without-leases': boolFlag('into a cluster: restore keys whose lease has ended, without a lease'),
+  ...SKIP_FLAGS,
+  ...INCOMPLETE_FLAG,
   'delete-created': boolFlag('into a cluster: also delete keys that were created since the backup'),
   ...OBJECT_FLAGS,
 };

@@ -93,7 +93,12 @@ export function withOpenKeys<const Requests extends KeysRequests>(
 ): Promise<void> {
   return withSources(reader, requests, settings, async (sources) => {
     await work(sources);
-    return { summary: undefined, completeness: await Completeness.of(...sources) };
+    const completeness = await Completeness.of(...sources);
+    if (!reader.writes) return { summary: undefined, completeness };
+    // A command that writes has judged its source before its first write, and a flag may have
+    // accepted what that lacks.
+    completeness.refuse('damaged-file');
+    return { summary: undefined, completeness: new Completeness([]) };
   });
 }
 

@@ -4,7 +4,6 @@ import {
   type Shortfall,
   type ShortfallKind,
 } from '../../base/shortfall.js';
-import { ToolError } from '../../base/tool-error.js';
 
 /*
  * A source does not stop at a damaged file or backup. It must then say what the answer may lack.
@@ -81,14 +80,6 @@ export async function requireSound(source: CheckedSource): Promise<void> {
 }
 
 /**
- * Whether the source may lack keys or changes although no file is damaged: its newest backups
- * cannot be used, or its log is incomplete. A command that copies keys from it reports that.
- */
-export function mayLackKeys(source: CheckedSource): boolean {
-  return Completeness.soFar(source).has('stale-end', 'missing-in-log');
-}
-
-/**
  * Keeps outdated values from being written. Call it before keys of a source are copied into a
  * cluster, unless the user has named their revision.
  * @param reached the last revision that a time may stand for. All is known of that time if the
@@ -104,7 +95,6 @@ export async function requireLastChanges(
   const { current } = await source.revisions();
   if (reached < current) return;
   const how = Number.isFinite(reached) ? ', without a time,' : '';
-  throw new ToolError('failed', `nothing was written: ${text}`, {
-    hint: `to use the database as it is, name its file in member/snap; --rev ${current}${how} takes its last state`,
-  });
+  const hint = `to use the database as it is, name its file in member/snap; --rev ${current}${how} takes its last state`;
+  requireNoShortfall([{ kind: 'stale-database', text, hint }], 'nothing was written');
 }
