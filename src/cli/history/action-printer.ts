@@ -85,15 +85,11 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
 
   async end(result: ReadResult<ActionsSummary>): Promise<void> {
     const { terminal, format, history } = this.#options;
-    const { folded, droppedCount } = result.summary;
+    const { folded } = result.summary;
     const routine = [...folded.values()].reduce((sum, count) => sum + count, 0);
     const actions = counted(this.#count, 'action');
     const others = `, and ${counted(routine, 'routine change')} such as heartbeats (--all shows them)`;
     await this.#printSimilar();
-    if (droppedCount > 0)
-      terminal.error(
-        `Warning: ${counted(droppedCount, 'earlier action is', 'earlier actions are')} not listed; --until shows them\n`,
-      );
     if (format === undefined)
       await writeOutput(terminal, this.#restoreLines(result.summary.restores, Infinity));
     if (format === undefined && this.#count + routine > 0)

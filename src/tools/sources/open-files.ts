@@ -1,7 +1,10 @@
 import { join } from 'node:path';
 import { isErrno } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { boundsOf, overlap, type RangeBounds } from '../../base/range-bounds.js';
 import type { Shortfall } from '../../base/shortfall.js';
+import { type LoggedRequest, operationOf } from '../../member/replay/outcomes/logged-request.js';
+import { forEachWrite, keysOf } from '../../protocol/proto/requests/writes.js';
 import { findLog, type LogFiles, NoLogError } from '../../storage/offline/find-log.js';
 import {
   DatabaseNotFoundError,
@@ -13,7 +16,7 @@ import { writeCaughtUp } from '../replay/examination/later-changes.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
 import { LogSource } from './log-source.js';
 import { recordedTimes } from './recorded-times.js';
-import type { KeySource } from './source.js';
+import { ALL_KEYS, type KeySource } from './source.js';
 
 export interface FileSourceOptions extends DatabaseSourceOptions {
   /**
@@ -27,8 +30,6 @@ export interface FileSourceOptions extends DatabaseSourceOptions {
   readonly revision?: number | undefined;
   /** The last revision that the caller will read. Default: `revision`, or else the latest one. */
   readonly lastRevision?: number | undefined;
-  /** Gets a warning about the changes that were taken from a member's WAL. */
-  readonly onLag?: ((warning: string) => void) | undefined;
 }
 
 /**
@@ -78,30 +79,52 @@ async function openCaughtUp(
   { own, lag, files }: { own: string; lag: Lag | undefined; files: LogFiles },
   isLogNamed: boolean,
 ): Promise<DatabaseSource> {
-  const { fs, temporary, onLag } = options;
+  const { fs, temporary, scope = ALL_KEYS } = options;
   const copy = join(temporary, 'caught-up');
   const canApply = lag !== undefined && lag.fault === undefined && files.isWhole;
-  const caughtUp = canApply && (await writeCaughtUp(fs, lag, files.directory, copy, isLogNamed));
+  const matters = (logged: LoggedRequest): boolean => mayWrite(logged, boundsOf(scope));
+  const caughtUp =
+    canApply && (await writeCaughtUp(fs, lag, files.directory, copy, isLogNamed, matters));
   // The member's own database is then the newer one, and the copy may mix two states.
   if (await lag?.hasGoneOn?.()) return openAsStored(options, own, undefined);
   if (!caughtUp) return openAsStored(options, own, lag);
-  if (caughtUp.warning !== undefined) onLag?.(caughtUp.warning);
-  return DatabaseSource.open({ ...options, path: caughtUp.path ?? own });
+  const { path = own, leftOut } = caughtUp;
+  // The user knows an archive by its own name, not by the directory into which it was unpacked.
+  const text = leftOut?.replaceAll(options.path, () => options.original ?? options.path);
+  return openUpTo({ ...options, path }, text ? { kind: 'unconfirmed', text } : undefined);
 }
 
-/** Opens a database without the changes of a WAL. A state that it has is right all the same. */
+function mayWrite(logged: LoggedRequest, keys: RangeBounds): boolean {
+  // The end of a lease does not name the keys that it deletes.
+  let isWritten = logged.kind === 'leaseRevoke' || logged.kind === 'unreadable';
+  forEachWrite(operationOf(logged), (write) => {
+    isWritten ||= overlap(keysOf(write), keys);
+  });
+  return isWritten;
+}
+
+/** Opens a database without the changes of a WAL. */
 async function openAsStored(
   options: FileSourceOptions,
   path: string,
   lag: Lag | undefined,
 ): Promise<DatabaseSource> {
   if (lag === undefined) return DatabaseSource.open({ ...options, path });
-  const { fs, revision = Number.POSITIVE_INFINITY, lastRevision = revision } = options;
-  const storedTimes = () => recordedTimes(fs, lag.dataDirectory);
-  const source = await DatabaseSource.open({ ...options, path, storedTimes });
+  const storedTimes = () => recordedTimes(options.fs, lag.dataDirectory);
+  return openUpTo({ ...options, path, storedTimes }, await lagShortfall(options, lag));
+}
+
+/** Opens a database that may lack the last changes. A state that it has is right all the same. */
+async function openUpTo(
+  options: FileSourceOptions,
+  lag: Shortfall | undefined,
+): Promise<DatabaseSource> {
+  const { revision = Number.POSITIVE_INFINITY, lastRevision = revision } = options;
+  const source = await DatabaseSource.open(options);
+  if (lag === undefined) return source;
   try {
     const readsEnd = lastRevision === Infinity || lastRevision > (await source.revisions()).current;
-    if (readsEnd) source.lag = await lagShortfall(options, lag);
+    if (readsEnd) source.lag = lag;
     return source;
   } catch (error) {
     await source.close();

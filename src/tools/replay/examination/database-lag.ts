@@ -105,8 +105,8 @@ export async function lastingLagOf(
     const written = await modifiedMillisOf(file);
     if (Math.abs(nodeClock.wallMillis() - (written ?? 0)) < MAX_USUAL_LAG_MILLIS) return undefined;
     const lag = await lagOf(fs, file, walDirectory);
-    // Its WAL lies elsewhere, and nothing else tells a hung member from one that is idle.
-    if (lag === undefined || lag.fault?.kind === 'missing') return undefined;
+    // If its WAL lies elsewhere, nothing tells a hung member from an idle one, so the doubt stays.
+    if (lag === undefined) return undefined;
     return { ...lag, hasGoneOn: async () => (await modifiedMillisOf(file)) !== written };
   } catch (error) {
     // The caller opens the database too, and reports why it cannot be read.

@@ -13,11 +13,10 @@ import { isUnusable } from '../../../member/replay/outcomes/stored-facts.js';
 import { forEachWrite, keysOf } from '../../../protocol/proto/requests/writes.js';
 import { DatabaseChangedError } from '../../../storage/offline/database.js';
 import { endOf, lastSoundIndex } from '../../../storage/offline/log-coverage.js';
-import { snapDirectoryOf } from '../../../storage/offline/log-directory.js';
 import type { LogReader } from '../../../storage/offline/log-reader.js';
 import { databasePath } from '../../files/database/database.js';
 import { isMemberFileError } from '../../files/members/member-file-error.js';
-import { outdatedPhrase, snapshotIndexOf } from '../../files/members/outdated-database.js';
+import { outdatedPhrase } from '../../files/members/outdated-database.js';
 import { recordedMismatch } from '../../files/members/recorded-mismatch.js';
 import { MemberLog } from '../outcomes/member-log.js';
 import type { writeLatest } from '../state/replayed-file.js';
@@ -32,37 +31,29 @@ interface CaughtUp {
   /** The database with all committed changes; undefined if the member's own is to be read. */
   readonly path?: string | undefined;
   /** Names the requests that are left out, because they may be uncommitted. */
-  readonly warning?: string | undefined;
+  readonly leftOut: string | undefined;
 }
 
 /**
  * Writes the database of a member to `path`, with the later committed changes.
  * @param acceptsOutdated whether to go on from a database that is too old for a start, which is
  *   damage and no mere lag
+ * @param matters whether the caller's answer depends on a request
  * @returns undefined if that fails
  */
 export async function writeCaughtUp(
   fs: Fs,
-  { dataDirectory, appliedIndex }: Lag,
+  { dataDirectory }: Lag,
   walDirectory: string,
   path: string,
   acceptsOutdated: boolean,
+  matters: (logged: LoggedRequest) => boolean,
 ): Promise<CaughtUp | undefined> {
   return orUnusable(async () => {
     const outdated = await outdatedPhrase(fs, await databasePath(fs, dataDirectory, walDirectory));
     if (outdated !== undefined && !acceptsOutdated) return undefined;
     const { writeHistory } = await import('../state/replayed-file.js');
-    const applied = await applyCommitted(fs, { dataDirectory, walDirectory, path }, writeHistory);
-    if (applied === undefined) return undefined;
-    const caughtUp = {
-      path: applied.path,
-      warning: applied.leftOut && `Warning: ${applied.leftOut}`,
-    };
-    const names = await fs.readDirectory(snapDirectoryOf(dataDirectory));
-    const isBehindSnapshot = names.some((name) => snapshotIndexOf(name) > appliedIndex);
-    if (outdated === undefined && !isBehindSnapshot) return caughtUp;
-    const advice = `Warning: the database ${outdated ?? 'is older than its last Raft snapshot'}. Its later changes are read from the WAL. "etcdkit salvage ${shellWord(dataDirectory)} --to NEW.db" makes a snapshot with all of them.`;
-    return { ...caughtUp, warning: [advice, caughtUp.warning].filter(Boolean).join('\n') };
+    return applyCommitted(fs, { dataDirectory, walDirectory, path }, writeHistory, matters);
   });
 }
 
@@ -102,7 +93,8 @@ async function applyCommitted(
   fs: Fs,
   { dataDirectory, walDirectory, path }: Record<'dataDirectory' | 'walDirectory' | 'path', string>,
   write: typeof writeLatest,
-): Promise<{ readonly path?: string; readonly leftOut: string | undefined } | undefined> {
+  matters = changesState,
+): Promise<CaughtUp | undefined> {
   const log = await MemberLog.open(fs, walDirectory, { dataDirectory });
   try {
     const { reader, facts } = log;
@@ -110,9 +102,10 @@ async function applyCommitted(
       return undefined;
     const { committedIndex } = await import('../../../member/replay/outcomes/log-outcomes.js');
     const committed = await committedIndex(reader, facts);
-    const leftOut = await uncommittedWarning(reader, committed, changesState);
+    const pending = await uncommittedWarning(reader, committed, changesState);
+    const leftOut = pending && (await uncommittedWarning(reader, committed, matters));
     // If nothing is left out, it is a `.snap` file that shows later changes, which the WAL has lost.
-    if (committed <= facts.appliedIndex) return leftOut === undefined ? undefined : { leftOut };
+    if (committed <= facts.appliedIndex) return pending === undefined ? undefined : { leftOut };
     const isWritten = await write({ fs, path, base: { fs, path: facts.path } }, reader, facts);
     return isWritten ? { path, leftOut } : undefined;
   } finally {

@@ -6,8 +6,15 @@ import { CompactedError } from '../../../client/errors.js';
 import { etcdError, isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { LiveEntry } from '../../files/keys/live-entries.js';
-import { type CurrentTimeline, isUncertainAt, type JoinedSource, originsOf } from '../abilities.js';
+import {
+  type CurrentTimeline,
+  hasLog,
+  isUncertainAt,
+  type JoinedSource,
+  originsOf,
+} from '../abilities.js';
 import { Completeness } from '../completeness.js';
+import { DatabaseSource } from '../database-source.js';
 import {
   clipped,
   GapError,
@@ -113,7 +120,7 @@ export class JoinedHistory implements JoinedSource {
     const explainsGap =
       this.#lacksSomething && revisions.gaps?.some(({ from }) => from === end + 1);
     return source.shortfalls().flatMap((each): Shortfall[] => {
-      if (each.kind !== 'stale-database') return [each];
+      if (each !== lagOf(source)) return [each];
       return explainsGap ? [{ kind: 'missing-in-log', text: each.text }] : [];
     });
   }
@@ -521,6 +528,12 @@ export class JoinedHistory implements JoinedSource {
     };
     yield* netChanges(await open(assigned.from - 1), await open(assigned.to), range, { from, to });
   }
+}
+
+/** Returns the shortfall that says that a member's database may lack its last changes. */
+function lagOf(source: KeySource): Shortfall | undefined {
+  const database = hasLog(source) ? source.database : source;
+  return database instanceof DatabaseSource ? database.lag : undefined;
 }
 
 /**

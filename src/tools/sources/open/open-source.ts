@@ -380,14 +380,11 @@ class OpenedSource implements Source {
       return this.#reading(backups, scope, (store) => extentsOfStore(store, state, clusterId));
     }
     const log = (await nodeFs.stat(location))?.isDirectory ? walDirectory : undefined;
-    // Beside the running cluster, a warning that a database lags behind its log is needless: the
-    // cluster has the newer changes.
-    const onNotice = this.#client === undefined ? shared.onNotice : undefined;
     const source = await openSource({
       ...shared,
       location,
       walDirectory: log,
-      onNotice,
+      onNotice: this.#client === undefined ? shared.onNotice : undefined,
       readsChanges: false,
     });
     try {
@@ -410,13 +407,11 @@ class OpenedSource implements Source {
     const { walDirectory, state, lastRevision } = this.#request;
     const temporary = await this.temporaryDirectory();
     const path = await this.path();
-    const { onNotice } = this.#request;
-    const onLag = onNotice && ((warning: string) => onNotice(this.withName(warning)));
     const storedTimes = this.#storedTimes();
     const request = { ...options, fs: nodeFs, path, name, temporary, checksHash, storedTimes };
     const original = path === this.#unpacked ? this.name : undefined;
     const reading = { revision: state?.revision, lastRevision };
-    return this.#keep(await openFiles({ ...request, ...reading, original, walDirectory, onLag }));
+    return this.#keep(await openFiles({ ...request, ...reading, original, walDirectory }));
   }
 
   /**

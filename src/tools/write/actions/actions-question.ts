@@ -1,4 +1,5 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
+import { counted } from '../../../base/counted.js';
 import { addTo } from '../../../base/maps.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { type HistorySummary, historyQuestion } from '../../read/history-question.js';
@@ -39,8 +40,6 @@ export interface ListedAction extends Standing, Pick<HistorySummary, 'restores' 
 export interface ActionsSummary extends HistorySummary {
   /** The number of routine changes of each sort, such as status updates. */
   readonly folded: ReadonlyMap<string, number>;
-  /** The number of earlier actions that were too many to list. */
-  readonly droppedCount: number;
 }
 
 /**
@@ -96,7 +95,12 @@ export function actionsQuestion(options: ActionsOptions): Question<ListedAction,
         };
       }
       const { folded, droppedCount } = grouper;
-      return { ...next.value, folded, droppedCount };
+      if (droppedCount > 0) {
+        const text = `${counted(droppedCount, 'earlier action is', 'earlier actions are')} not listed`;
+        if (limit === 0 || actions.length < limit)
+          report({ kind: 'left-out', text, hint: '--until shows them' });
+      }
+      return { ...next.value, folded };
     },
   };
 }
