@@ -5,6 +5,7 @@ import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../../cli/decodin
 import { badArguments, CommandFailure } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { type ChosenKeys, keysAfterSource } from '../../cli/frame/args/grammar.js';
+import { meansPrefix } from '../../cli/frame/args/key-or-prefix.js';
 import {
   momentOf,
   periodOf,
@@ -17,6 +18,11 @@ import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { type NamedSelection, withNamedObject } from '../../cli/kubernetes/named-object.js';
 import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
 import { diffTrouble } from '../../cli/read/diff-exit.js';
+import {
+  keyOrSource,
+  neitherFileNorKey,
+  type ResolvedKeys,
+} from '../../cli/sources/key-or-source.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 import { documentText, rowWithObjects } from '../../cli/wal/entry-documents.js';
 import { EntryDump } from '../../cli/wal/entry-dump.js';
@@ -88,7 +94,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     const { flags } = input;
     const { terminal } = this;
     const { selection, positionals } = objectsOf(input);
-    const keys = keysAfterSource({ ...input, positionals }, flags.from);
+    const keys = await keysOf({ ...input, positionals });
     const format = this.requireFormat();
     const request = requestOf(input, keys, selection);
     if (selection !== undefined && flags.kind.includes('lease')) {
@@ -119,6 +125,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
         display.requireComplete(limits);
         requireDecrypted(decoding);
         if (count > 0) return;
+        if (keys.isInferred) throw neitherFileNorKey(keys);
         const key = keys.key || flags.key;
         const where = `${key && `and the key ${shownText(key)} `}in the entries that were searched`;
         if (objects) throw new NothingFound(EXIT_NOTHING, nothingSelected(objects, where).message);
@@ -129,6 +136,14 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
       throw grepFailure(error);
     }
   }
+}
+
+/** The key follows the source, if that is an argument. */
+async function keysOf(input: ParsedArguments<typeof FLAGS>): Promise<ResolvedKeys> {
+  const { flags, positionals } = input;
+  if (flags.from === '') return keyOrSource(input, Math.max(1, positionals.length - 1));
+  const keys = keysAfterSource(input, flags.from);
+  return { ...keys, isPrefix: meansPrefix(keys.key, keys.isPrefix), isInferred: false };
 }
 
 /**
