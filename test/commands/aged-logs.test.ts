@@ -118,7 +118,8 @@ describe.each(sampled(CASES, 5))('the log of %s (%s)', (server, shape) => {
     const all = ['--start-index=0', '--outcomes', '-w=json'];
     const dumped = await runCommand(DumpLogs, [...memberOf(aged), ...all]);
     expect(entryTexts(dumped.stdout, committed)).toEqual(entryTexts(found.stdout, committed));
-    expect([found.exitCode, dumped.exitCode]).toEqual([0, 0]);
+    // The member of the cluster has got some entries as a snapshot, so a search misses them.
+    expect([found.exitCode, dumped.exitCode]).toEqual([shape === 'cluster' ? 7 : 0, 0]);
     const lost = await runCommand(WalGrep, [
       ...memberOf(aged),
       '--outcome=not-committed',

@@ -69,15 +69,18 @@ describe.each(AGED_SERVERS)('a member of %s', (server) => {
   it('whose database is outdated is reported, and salvaged exactly', async () => {
     const { aged, root, data, database, older, truth, to } = await member(server);
     await cp(older, database);
-    expect(await exitCodes(data)).toEqual([1, 1, 1, 0, 1]);
+    expect(await exitCodes(data)).toEqual([1, 1, 1, 1, 1]);
+    expect((await runCommand(WalVerify, [join(data, 'member', 'wal')])).exitCode).toBe(0);
     for (const source of [data, join(data, 'member', 'wal')]) {
       const { stderr } = await runCommand(History, ['/app/config', source]);
       expect(stderr).toContain(`etcdkit salvage ${data} --to`);
     }
-    const restore = [data, `--data-dir=${join(root, 'restored')}`, '--skip-hash-check'];
-    expect((await runCommand(SnapshotRestore, restore)).stderr).toContain(
-      `etcdkit salvage ${data}`,
-    );
+    // etcd's database is brought up to date. That of etcdkit counts as damaged.
+    const restore = [data, `--data-dir=${join(root, 'restored')}`];
+    const restored = await runCommand(SnapshotRestore, restore, { program: 'etcdkit' });
+    if (server !== 'etcdkit') expect(await keysIn(join(root, 'restored'))).toEqual(truth);
+    else expect(restored.stderr).toContain(`etcdkit salvage ${data}`);
+    expect(restored.exitCode).toBe(server === 'etcdkit' ? 7 : 0);
     const { revision } = aged.record;
     const exact = { exitCode: 0, losses: [], exact_revision: revision, start_revision: revision };
     expect(await salvage(data, '--to', to)).toMatchObject(exact);
@@ -115,7 +118,7 @@ describe.each(AGED_SERVERS)('a member of %s', (server) => {
       const { aged, data, database, truth, to } = await member(server, shape);
       const { key = '', value = '' } = aged.record.changes.at(-1) ?? {};
       await replaceIn(database, value, `${value.slice(0, -1)}!`);
-      expect(await exitCodes(data)).toEqual([1, 1, 1, 0, 1]);
+      expect(await exitCodes(data)).toEqual([1, 1, 1, 1, 1]);
       const report = await salvage(data, '--to', to);
       expect(await keysIn(to)).toEqual(truth);
       if (shape === 'whole') expect(report.exact).toBe(true);
@@ -125,9 +128,10 @@ describe.each(AGED_SERVERS)('a member of %s', (server) => {
 });
 
 it('a log that has lost its end is reported, and the result says so', async () => {
-  const { aged, data, log, truth, to } = await member('etcdkit');
+  const { aged, data, database, log, truth, to } = await member('etcdkit');
   await rm(log.at(-1) ?? '');
-  expect(await exitCodes(data)).toEqual([1, 1, 1, 1, 0]);
+  expect((await runCommand(DbVerify, [database])).exitCode).toBe(0);
+  expect(await exitCodes(data)).toEqual([1, 1, 1, 1, 1]);
   const { stdout, exitCode } = await runCommand(Salvage, [data, '--to', to]);
   expect(stdout).toContain(`writes after revision ${aged.record.revision} may be lost`);
   expect([exitCode, await keysIn(to)]).toEqual([7, truth]);

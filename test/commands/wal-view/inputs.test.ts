@@ -70,8 +70,8 @@ const COMMANDS = [
   [PickSurvivor, [], 'm1'],
   [History, ['/a'], 'last-words'],
   [DataDu, [], 'revision'],
-  [Hashkv, [], ', 2, '],
-  [SnapshotStatus, [], ', 2, '],
+  [Hashkv, [], ', 3, '],
+  [SnapshotStatus, [], ', 3, '],
   [DumpDbListBucket, [], 'members'],
 ] as const;
 
@@ -194,17 +194,23 @@ describe('an archive', () => {
   });
 });
 
-it('commands that read only the database warn if the WAL has later changes', async () => {
+it('commands that read a whole database get the later changes of the WAL', async () => {
   const archive = await packed((await crashed()).path, 'tar');
   const { path: stopped } = await writeMember(['put /a first']);
-  for (const command of [DataDu, Hashkv, SnapshotStatus, SnapshotDiff]) {
-    const other = command === SnapshotDiff ? [stopped] : [];
-    expect(await piped(command, archive, ...other)).toMatchObject({
-      exitCode: 0,
-      stderr: expect.stringContaining(`etcdkit salvage '${archive}' --to`),
-    });
-    expect((await piped(command, stopped, ...other)).stderr).toBe('');
+  for (const command of [Hashkv, SnapshotStatus]) {
+    const answer = { exitCode: 0, stdout: expect.stringContaining(', 3, '), stderr: '' };
+    expect(await piped(command, archive)).toEqual(answer);
   }
+  expect(await piped(SnapshotDiff, stopped, archive)).toMatchObject({ exitCode: 1, stderr: '' });
+});
+
+it('a write that may be uncommitted makes the state of a directory unconfirmed', async () => {
+  const options = { voters: 3, applied: 11, commit: 12 };
+  const { path } = await writeMember(['put /a 1', 'put /a 2', 'put /b 3'], options);
+  const stderr = expect.stringContaining('may be uncommitted');
+  expect(await piped(Hashkv, path)).toMatchObject({ exitCode: 7, stderr });
+  expect(await piped(Get, '/b', '--from', path)).toMatchObject({ exitCode: 7, stderr });
+  expect(await piped(Get, '/a', '--from', path)).toMatchObject({ exitCode: 0, stderr: '' });
 });
 
 it('verify checks a snapshot, a compressed one and a WAL file', async () => {

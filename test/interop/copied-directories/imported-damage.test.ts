@@ -343,7 +343,8 @@ describe.skipIf(!hasRealEtcd)('imported damage', () => {
 
   it('is named by a restore and an export, whose advice gives etcd the right keys', async () => {
     const { machine } = await imported();
-    expect((await machine.export()).stderr).toContain(MISMATCH);
+    const refusal = { exitCode: 1, stderr: expect.stringContaining('does not match its WAL') };
+    expect(await machine.export()).toMatchObject(refusal);
     const words = [machine.data, `--data-dir=${machine.data}.restored`, '--skip-hash-check'];
     expect((await runCommand(SnapshotRestore, words, OWN)).stderr).toContain(MISMATCH);
     const to = `${machine.data}.new`;

@@ -1,9 +1,11 @@
+import { dirname } from 'node:path';
 import { keyBytes } from '../../../base/bytes.js';
 import { counted } from '../../../base/counted.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { shellWord } from '../../../base/shell-word.js';
 import type { Shortfall } from '../../../base/shortfall.js';
 import { shownKey } from '../../../base/shown-key.js';
+import { ownDatabaseConflict } from '../../../member/database-choice/own-database.js';
 import {
   type LoggedRequest,
   loggedRequestOf,
@@ -50,8 +52,12 @@ export async function writeCaughtUp(
   matters: (logged: LoggedRequest) => boolean,
 ): Promise<CaughtUp | undefined> {
   return orUnusable(async () => {
-    const outdated = await outdatedPhrase(fs, await databasePath(fs, dataDirectory, walDirectory));
-    if (outdated !== undefined && !acceptsOutdated) return undefined;
+    const file = await databasePath(fs, dataDirectory, walDirectory);
+    if ((await outdatedPhrase(fs, file)) !== undefined) {
+      // The WAL mends a database that is too old, but not one from another run.
+      const directories = { snap: dirname(file), wal: walDirectory };
+      if (!acceptsOutdated || (await ownDatabaseConflict(fs, directories))) return undefined;
+    }
     const { writeHistory } = await import('../state/replayed-file.js');
     return applyCommitted(fs, { dataDirectory, walDirectory, path }, writeHistory, matters);
   });
