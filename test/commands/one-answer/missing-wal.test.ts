@@ -49,28 +49,32 @@ async function target() {
 
 describe('a data directory without its WAL', () => {
   it.each(['get /mode', 'ls', 'grep first', 'history /mode', 'holders', 'top', 'member list'])(
-    'is read by "%s" with one warning, whose advice removes it',
+    'is read by "%s" with the exit code 7, whose advice removes it',
     async (line) => {
       const { path, wal } = await splitMember();
       const { stderr, exitCode } = await etcdkit(`${line} --from=${path}`);
-      expect([stderr.split(NO_WAL).length - 1, exitCode], stderr).toEqual([1, 0]);
+      expect([stderr.split(NO_WAL).length - 1, exitCode], stderr).toEqual([1, 7]);
       expect(stderr).toContain('--wal-dir');
       const advised = await etcdkit(`${line} --from=${path} --wal-dir=${wal}`);
       expect(advised.stderr).not.toMatch(/WAL|Error/);
     },
   );
 
-  it.each(['hashkv', 'snapshot status', 'data du'])('is named by "%s"', async (line) => {
-    const { stderr } = await etcdkit(line, (await splitMember()).path);
-    expect(stderr).toContain(NO_WAL);
-    expect(stderr).not.toContain('--wal-dir');
+  it.each(['hashkv', 'snapshot status'])('fails "%s", whose advice mends it', async (line) => {
+    const { path, wal } = await splitMember();
+    const { stderr, exitCode } = await etcdkit(line, path);
+    expect([stderr, exitCode]).toEqual([expect.stringContaining(NO_WAL), 7]);
+    const advice = /"etcdkit (salvage .*)"/.exec(stderr)?.[1] ?? '';
+    await etcdkit(advice.replace('WAL_DIR', wal).replace('NEW.db', `${path}.db`));
+    const answer = { stdout: expect.stringContaining(', 4, '), exitCode: 0 };
+    expect(await etcdkit(line, `${path}.db`)).toMatchObject(answer);
   });
 
-  it('is named by "exec --seed", which says nothing of a whole directory', async () => {
+  it('is refused by "exec --seed", which says nothing of a whole directory', async () => {
     const seeded = async ({ path }: { path: string }) =>
       etcdkit(`exec --seed=${path} --`, process.execPath, '--eval=0');
     const stderr = expect.stringContaining(NO_WAL);
-    expect(await seeded(await splitMember())).toMatchObject({ stderr, exitCode: 0 });
+    expect(await seeded(await splitMember())).toMatchObject({ stderr, exitCode: 7 });
     expect(await seeded(await writeMember(WRITES))).toMatchObject({ stderr: '', exitCode: 0 });
   });
 
@@ -139,13 +143,12 @@ describe.each([
     expect([accepted.exitCode, await value(key)], accepted.stderr).toEqual([0, 'first']);
   });
 
-  it('only warns if the user has named the file itself', async () => {
+  it('takes the database if the user has named the file itself', async () => {
     const { path, database } = await splitMember();
     const { run, value } = await target();
     expect((await run(`${line} --from=${path}`)).stderr).toContain('its file in member/snap');
     const { stderr, exitCode } = await run(`${line} --from=${database}`);
-    expect([exitCode, await value(key)]).toEqual([0, 'first']);
-    expect(stderr).toContain(NO_WAL);
+    expect([exitCode, await value(key)], stderr).toEqual([0, 'first']);
   });
 });
 
@@ -253,17 +256,17 @@ describe('a running member whose database is no longer written', () => {
     expect(await etcdkit(`get /mode --from=${path}`)).toMatchObject(answer);
   });
 
-  it.each(['hashkv DIRECTORY', 'data du DIRECTORY', 'get /mode --from=FILE'])(
-    'is named by "%s", which reads the database as it is',
-    async (words) => {
-      const stderrAfter = async (idleSeconds: number) => {
-        const { path, database } = await hungMember(idleSeconds);
-        return (await etcdkit(words.replace('DIRECTORY', path).replace('FILE', database))).stderr;
-      };
-      expect(await stderrAfter(5)).toContain('lacks later changes');
-      expect(await stderrAfter(0.5)).not.toContain('Warning');
-    },
-  );
+  it('is hashed with the changes in its WAL, unless its file is named', async () => {
+    const { path, database } = await hungMember(5);
+    const at = (revision: number) => ({
+      stdout: expect.stringContaining(`, ${revision}, `),
+      stderr: '',
+    });
+    expect(await etcdkit('hashkv', path)).toMatchObject(at(3));
+    expect(await etcdkit('hashkv', database)).toMatchObject(at(2));
+    const stored = { stdout: '/mode\nfirst\n', stderr: '', exitCode: 0 };
+    expect(await etcdkit(`get /mode --from=${database}`)).toEqual(stored);
+  });
 
   it('is not copied from, if its WAL is damaged', async () => {
     const { path, member } = await hungMember(5);
@@ -360,7 +363,7 @@ describe.each<[string, (member: WrittenMember) => Promise<unknown>, string]>([
     'does not list',
   ],
 ])('a data directory whose WAL %s', (_, spoil, words) => {
-  it('is read with a warning, and is not copied', async () => {
+  it('is read with the exit code 7, and is neither restored nor copied', async () => {
     const member = await writeMember([...WRITES, 'put /last x'], { applied: 12 });
     await spoil(member);
     const stderr = expect.stringContaining(words);
@@ -368,13 +371,13 @@ describe.each<[string, (member: WrittenMember) => Promise<unknown>, string]>([
     expect(await etcdkit(`get /mode ${from}`)).toEqual({
       stdout: '/mode\nfirst\n',
       stderr,
-      exitCode: 0,
+      exitCode: 7,
     });
-    expect(await etcdkit(`hashkv ${from}`)).toMatchObject({ stderr });
+    expect(await etcdkit(`hashkv ${from}`)).toMatchObject({ stderr, exitCode: 7 });
     const restored = await etcdkit(
       `snapshot restore ${member.path} --skip-hash-check --data-dir=${member.path}.new`,
     );
-    expect(restored.stderr).toMatch(/Warning: .*(last changes may be missing|lacks later changes)/);
+    expect(restored).toMatchObject({ stderr, exitCode: 7 });
     const { run, value } = await target();
     expect(await run(`undelete /mode ${from}`)).toMatchObject({ stderr, exitCode: 1 });
     expect(await value('/mode')).toBeUndefined();
@@ -389,7 +392,8 @@ it('a member that its database does not list yet is read with its WAL', async ()
 });
 
 it('messages about an archive name the archive', async () => {
-  const { path, database } = await writeMember(WRITES, { applied: 12 });
+  const { path, database, log } = await writeMember([...WRITES, 'put /last x'], { applied: 12 });
+  await flip(log, 'second');
   const archive = `${path}.tgz`;
   await create({ file: archive, gzip: true, cwd: path }, ['member']);
   const restored = await etcdkit(

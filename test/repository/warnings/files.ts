@@ -1,2 +1,18 @@
 /** See `../warnings.test.ts`. */
-export const FILE_WARNINGS: Record<string, string[]> = {};
+export const FILE_WARNINGS: Record<string, string[]> = {
+  'cli/wal/raw-dump.ts': [
+    'a file is ignored because its name does not end with .wal: a server ignores it too, and etcd-dump-logs prints this line',
+  ],
+  'commands/exec.ts': [
+    'a setting of the temporary server is deprecated or has no effect: the server logs the same, and no data is concerned',
+  ],
+  'commands/wal/grep.ts': [
+    'a WAL has no reads, and users only with authentication: explains why nothing was found, which has the exit code 1',
+  ],
+  'tools/files/database/stored-alarms.ts': [
+    'the data has an alarm: all of it is restored, and the cluster itself then refuses writes until the alarm is disarmed',
+  ],
+  'tools/replay/examination/later-changes.ts': [
+    "a member's database is older than its last Raft snapshot: the WAL has supplied every later change, so the answer is complete",
+  ],
+};

@@ -53,15 +53,19 @@ export async function memberState(
   // The member's own database is then the newer one, and the copy may mix two states.
   if (await lag.hasGoneOn?.()) return stored;
   const hint = await storedHint(fs, path, lag, options.name);
+  const salvage = `etcdkit salvage ${shellWord(options.name ?? lag.dataDirectory)}`;
   if (latest === undefined) {
     const text = lagText(lag, { path, name: options.name, readsWal: false });
-    return { ...stored, shortfalls: [{ kind: 'stale-database', text, hint }] };
+    const elsewhere = `if the WAL is elsewhere, "${salvage} --wal-dir WAL_DIR --to NEW.db" makes a snapshot of both\n`;
+    const advice = lag.fault?.kind === 'missing' ? `${elsewhere}${hint}` : hint;
+    return { ...stored, shortfalls: [{ kind: 'stale-database', text, hint: advice }] };
   }
-  const named = (text: string) => text.replaceAll(path, () => options.name ?? path);
-  const salvage = `"etcdkit salvage ${shellWord(options.name ?? lag.dataDirectory)} --to NEW.db" makes a snapshot with all that this member has`;
-  const shortfalls = latest.shortfalls.map(({ kind, text }) => {
-    return { kind, text: named(text), hint: `${salvage}; ${hint}` };
-  });
+  const all = `"${salvage} --to NEW.db" makes a snapshot with all that is left`;
+  const shortfalls = latest.shortfalls.map(({ kind, text }) => ({
+    kind,
+    text: text.replaceAll(path, () => options.name ?? path),
+    hint: `${all}\n${hint}`,
+  }));
   return { ...stored, path: latest.path ?? path, shortfalls };
 }
 
