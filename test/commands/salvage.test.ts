@@ -72,8 +72,10 @@ describe.each(AGED_SERVERS)('a member of %s', (server) => {
     expect(await exitCodes(data)).toEqual([1, 1, 1, 1, 1]);
     expect((await runCommand(WalVerify, [join(data, 'member', 'wal')])).exitCode).toBe(0);
     for (const source of [data, join(data, 'member', 'wal')]) {
-      const { stderr } = await runCommand(History, ['/app/config', source]);
-      expect(stderr).toContain(`etcdkit salvage ${data} --to`);
+      const { stdout, stderr } = await runCommand(History, ['/app/config', source]);
+      if (server === 'etcdkit' && source === data)
+        expect(stderr).toContain(`etcdkit salvage ${data} --to`);
+      else expect(stdout).toContain(truth.get('/app/config'));
     }
     // etcd's database is brought up to date. That of etcdkit counts as damaged.
     const restore = [data, `--data-dir=${join(root, 'restored')}`];
@@ -118,7 +120,7 @@ describe.each(AGED_SERVERS)('a member of %s', (server) => {
       const { aged, data, database, truth, to } = await member(server, shape);
       const { key = '', value = '' } = aged.record.changes.at(-1) ?? {};
       await replaceIn(database, value, `${value.slice(0, -1)}!`);
-      expect(await exitCodes(data)).toEqual([1, 1, 1, 1, 1]);
+      expect(await exitCodes(data)).toEqual([1, 1, 1, 0, 1]);
       const report = await salvage(data, '--to', to);
       expect(await keysIn(to)).toEqual(truth);
       if (shape === 'whole') expect(report.exact).toBe(true);

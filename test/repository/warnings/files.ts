@@ -6,13 +6,18 @@ export const FILE_WARNINGS: Record<string, string[]> = {
   'commands/exec.ts': [
     'a setting of the temporary server is deprecated or has no effect: the server logs the same, and no data is concerned',
   ],
+  'commands/export.ts': [
+    'the cluster version is left out: it is newer than the --target-version that the user has asked for, and no key, lease or user depends on it',
+    'a running downgrade is left out: likewise',
+  ],
   'commands/wal/grep.ts': [
     'a WAL has no reads, and users only with authentication: explains why nothing was found, which has the exit code 1',
   ],
   'tools/files/database/stored-alarms.ts': [
     'the data has an alarm: all of it is restored, and the cluster itself then refuses writes until the alarm is disarmed',
   ],
-  'tools/replay/examination/later-changes.ts': [
-    "a member's database is older than its last Raft snapshot: the WAL has supplied every later change, so the answer is complete",
+  'tools/files/members/migrate.ts': [
+    'the storage version was cleared by force: the user has asked for it with --force, and etcdutl logs this line',
+    'the storage version was set by force: likewise',
   ],
 };
