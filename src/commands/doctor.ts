@@ -1,5 +1,6 @@
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { coloursFor } from '../base/platform/colours.js';
+import { requireReplaceable } from '../cli/doctor/bundle-file.js';
 import { connectionOptions, withDoctorConnection } from '../cli/doctor/doctor-connection.js';
 import {
   logsAmong,
@@ -11,6 +12,7 @@ import {
 import { atRestConfigOf } from '../cli/doctor/doctor-settings.js';
 import { prometheusFlags } from '../cli/doctor/prometheus-flags.js';
 import { prometheusSource } from '../cli/doctor/prometheus-source.js';
+import { checksAmong, requireChecked, SKIP_FLAG } from '../cli/doctor/skipped-checks.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { writeTextFile } from '../cli/files/text-file.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
@@ -18,6 +20,7 @@ import { periodOf, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { fillLines } from '../cli/frame/catalog/wrap.js';
+import { repeatedLine } from '../cli/frame/guess/repeated-line.js';
 import { memberPlaces, WAL_DIRS_FLAG } from '../cli/salvage/member-places.js';
 import { argumentsOf, COPY_NOTE, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
 import { endpointsOf } from '../tools/doctor/collect/choose-endpoints.js';
@@ -30,16 +33,19 @@ import { summaryOf } from '../tools/doctor/slowness/summary.js';
 
 const FLAGS = {
   ...MEMBER_FLAGS,
-  bundle: valueFlag('string', '', 'write everything that was examined to a file, without values'),
-  'compare-hashes': boolFlag(
-    'also hash a database of over 256 MiB, which blocks the writes of each member meanwhile',
+  bundle: valueFlag(
+    'string',
+    '',
+    'write everything that was examined to a new file, without values',
   ),
+  'compare-hashes': boolFlag('hash a database of over 256 MiB even while the cluster is slow'),
   'key-names': boolFlag('include key prefixes and terminating namespaces in the bundle'),
   'metrics-urls': valueFlag(
     'strings',
     '',
     'the --listen-client-http-urls or --listen-metrics-urls of members on other machines',
   ),
+  ...SKIP_FLAG,
   ...START_FLAGS,
   ...prometheusFlags(),
   since: sinceFlag('look for incidents after this time'),
@@ -51,7 +57,7 @@ const FLAGS = {
 export default class Doctor extends ClientCommand<typeof FLAGS> {
   static override summary = 'Diagnoses why a cluster is slow, full or down, and suggests fixes';
   static override description =
-    'Examines the servers at some endpoints, with the other members of their cluster, and the data directories of stopped members. Prints the root causes, most important first, each with its evidence and the steps to fix it, and five checks: quorum, data, latency, space and certificates.\n\nFor a member that does not start, its server log is enough: --log works on any machine. On the machine of the member, add --kubeadm, --static-pod or --settings. It then checks what etcd checks at startup, and names the setting to change.\n\nFrom the server logs, and from the metrics in --prometheus, it also reports past incidents: when the cluster was slow, and why. Prometheus is asked about the last 24 hours, unless --since or --until is given.\n\nWithout arguments it examines the cluster of --endpoints. Changes nothing. The exit code is 0 if no problem was found, or only incidents that are over, and 1 for a problem or an incomplete examination.';
+    'Examines the servers at some endpoints, with the other members of their cluster, and the data directories of stopped members. Prints the root causes, most important first, each with its evidence and the steps to fix it, and five checks: quorum, data, latency, space and certificates.\n\nFor a member that does not start, its server log is enough: --log works on any machine. On the machine of the member, add --kubeadm, --static-pod or --settings. It then checks what etcd checks at startup, and names the setting to change.\n\nFrom the server logs, and from the metrics in --prometheus, it also reports past incidents: when the cluster was slow, and why. Prometheus is asked about the last 24 hours, unless --since or --until is given.\n\nWithout arguments it examines the cluster of --endpoints. Changes nothing. Each member in turn holds up its writes while it hashes its keys, unless --skip data is given. The exit code is 0 if no problem was found, or only incidents that are over; 1 for a problem or an incomplete examination; and 7 if a check of a running cluster was neither made nor skipped.';
   static override knownAs = [
     'diagnose|debug|troubleshoot|why|repair|fix|checkup',
     'cluster-info dump => --bundle bundle.tar.gz',
@@ -76,6 +82,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
   protected override readonly loggerName = undefined;
 
   protected override async execute(typed: ParsedArguments<typeof FLAGS>): Promise<void> {
+    if (typed.flags.bundle !== '') await requireReplaceable(typed.flags.bundle);
     const logs = await logsAmong(typed.positionals, typed.flags);
     const others = argumentsOf(typed).filter((name) => !logs.logArguments.includes(name));
     const input = { ...typed, ...logs, positionals: await this.openMembers(others) };
@@ -102,8 +109,13 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
         const directories = await readDirectories(start, endpoints.length > 0, terminal, format);
         const subjects = { ...start, endpoints, directories, past: { prometheus }, period };
         const atRest = await atRestConfigOf({ ...flags, ...session.flags }, start.omissions);
-        const access = { ...options.access, hashesAnySize: flags['compare-hashes'] };
-        const examination = await runExamination({ ...subjects, ...options, access, atRest });
+        const examination = await runExamination({
+          ...subjects,
+          ...options,
+          atRest,
+          skipped: checksAmong(flags.skip),
+          largeHashes: flags['compare-hashes'] ? 'always' : 'unless-slow',
+        });
         await this.#report(examination, flags);
       },
     );
@@ -111,7 +123,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
 
   /**
    * Writes the file of `--bundle`, if one is wanted, and prints the conclusion. The command
-   * fails if there is a verdict or a failed check.
+   * fails if there is a verdict, or a check that has failed or was not made.
    */
   async #report(
     { facts, backupNotes }: Examination,
@@ -135,5 +147,8 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     );
     if (!isHealthy && this.readsCopies) this.terminal.error(COPY_NOTE);
     if (!isHealthy) throw new CommandFailure(ExitCode.Error);
+    requireChecked(conclusion.open, (flag) =>
+      repeatedLine('doctor', this.argv, this.declaredFlags(), flag),
+    );
   }
 }

@@ -25,7 +25,12 @@ it('doctor finds no problem behind a gRPC proxy, which lists itself as the only 
   onTestFinished(() => etcd.stop());
   const proxy = await startTestProxy(etcd.endpoint);
   onTestFinished(() => proxy.close());
-  const { stdout } = await runCommand(Doctor, [proxy.address, PATIENT_COMMAND, '-w=json']);
-  expect(JSON.parse(stdout)).toMatchObject({ healthy: true });
+  const { stdout, exitCode } = await runCommand(Doctor, [
+    proxy.address,
+    PATIENT_COMMAND,
+    '-w=json',
+  ]);
+  // The members behind it cannot be checked.
+  expect([exitCode, JSON.parse(stdout)]).toMatchObject([7, { healthy: false, verdicts: [] }]);
   expect(stdout).toContain(`the other members: ${proxy.address} is a proxy`);
 });

@@ -44,7 +44,7 @@ function expected(name: string, id = 'a1', laters = [0]) {
 }
 
 async function doctor(argv: readonly string[], stdin: string | Buffer = '') {
-  const bundle = join(await directoryWith({ bundle: '{}' }), 'bundle');
+  const bundle = join(await directoryWith({ bundle: '{"doctor":1}' }), 'bundle');
   const result = await runCommand(Doctor, [...argv, `--bundle=${bundle}`], { stdin });
   const facts: Partial<Facts> = JSON.parse(readFileSync(bundle, 'utf8')).facts ?? {};
   return { ...result, ...facts };

@@ -36,7 +36,9 @@ it("the README shows the whole report on a real etcd's log", async () => {
   // The doctor also tries the endpoint, and adds a note that it serves another cluster.
   const other = await startEtcd();
   onTestFinished(() => other.stop());
-  const output = await runBlocks([block], { cwd, endpoint: other.endpoint });
+  // The log ends with the incident, so the exit code is 1.
+  const text = block.text.replace(/^\$ (.*)/, '$$ code=0; $1 || code=$$?; [ $$code = 1 ]');
+  const output = await runBlocks([{ ...block, text }], { cwd, endpoint: other.endpoint });
   const [report = ''] = output.split(`Not examined: ${other.endpoint}`);
   expect(unwrapped(report), report).toBe(unwrapped(shown.join('\n')));
 });

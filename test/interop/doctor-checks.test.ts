@@ -37,6 +37,15 @@ async function dataCheck(endpoints: string, ...flags: string[]) {
   return { ...checks[1], members: verdicts.find(({ id }) => id === 'keys-differ')?.members };
 }
 
+/** The member reads its file through a shared mapping, and so sees the change at once. */
+async function changeValue(dataDir: string): Promise<void> {
+  const path = join(dataDir, 'member/snap/db');
+  const copies = (await readFile(path, 'latin1')).matchAll(/GOODVALUE/g);
+  const file = await open(path, 'r+');
+  for (const { index } of copies) await file.write('EVIL', index);
+  await file.close();
+}
+
 describeReleases("doctor's checks", ALL_RELEASES, (release) => {
   const flags = ['--unsafe-no-fsync'];
 
@@ -45,7 +54,7 @@ describeReleases("doctor's checks", ALL_RELEASES, (release) => {
     onTestFinished(stop);
     await succeed(`put a 1 --endpoints=${endpoints}`);
     members[0]?.ctl(['compact', '--physical', '2']);
-    expect((await dataCheck(endpoints)).state).not.toBe('failed');
+    expect(await dataCheck(endpoints)).toMatchObject({ state: 'ok' });
 
     let isBusy = true;
     const load = (async () => {
@@ -64,12 +73,7 @@ describeReleases("doctor's checks", ALL_RELEASES, (release) => {
     await succeed(`put k GOODVALUE --endpoints=${endpoints}`);
     const { ctl, dataDir } = members[0] as RealEtcd;
     ctl(['compact', '--physical', '2']);
-    // The member reads the file through a shared mapping, and so sees the change at once.
-    const path = join(dataDir, 'member/snap/db');
-    const copies = (await readFile(path, 'latin1')).matchAll(/GOODVALUE/g);
-    const file = await open(path, 'r+');
-    for (const { index } of copies) await file.write('EVIL', index);
-    await file.close();
+    await changeValue(dataDir);
     expect(await dataCheck(endpoints)).toMatchObject({ state: 'failed', members: ['m0'] });
 
     const proxy = await startTestProxy(endpoints);
@@ -162,23 +166,23 @@ describeReleases("doctor's checks", ALL_RELEASES, (release) => {
 });
 
 describeReleases("doctor's check of a large database", ['main'], (release) => {
-  it('compares the hashes only with the flag that it names', async () => {
+  it('compares the hashes, and finds a changed value', async () => {
     const flags = ['--unsafe-no-fsync'];
-    const { endpoints, stop } = await startRealCluster(2, { release, flags });
+    const { members, endpoints, stop } = await startRealCluster(2, { release, flags });
     const client = new Client({ endpoints: endpoints.split(',') });
     onTestFinished(() => {
       client.close();
       return stop();
     });
+    await client.kv.put({ key: 'k', value: 'GOODVALUE' });
     const value = Buffer.alloc(1 << 20);
     for (let at = 0; at < 280; at++) await client.kv.put({ key: `/large/${at}`, value });
 
-    const { state, detail = '' } = await dataCheck(endpoints);
-    expect([state, detail]).toEqual(['not-checked', expect.stringContaining('large database')]);
-    const named = detail.match(/--[a-z-]+/g) ?? [];
-    expect(await dataCheck(endpoints, ...named)).toMatchObject({
+    expect(await dataCheck(endpoints)).toMatchObject({
       state: 'ok',
-      detail: 'equal hashes at revision 281',
+      detail: 'equal hashes at revision 282',
     });
+    await changeValue(members[0]?.dataDir ?? '');
+    expect(await dataCheck(endpoints)).toMatchObject({ state: 'failed' });
   });
 });

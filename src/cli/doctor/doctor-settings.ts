@@ -82,7 +82,7 @@ export async function atRestConfigOf(
     return settings && (await readAtRestConfig(THIS_NODE, settings));
   } catch (error) {
     if (!(error instanceof CommandFailure)) throw error;
-    omissions.add(`at-rest keys: ${error.message}`);
+    omissions.addObstacle('at-rest-keys', `at-rest keys: ${error.message}`);
     return undefined;
   }
 }

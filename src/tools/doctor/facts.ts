@@ -8,6 +8,7 @@ import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';
 import type { CertificateFault } from '../../protocol/tls/x509/verify-certificate.js';
 import type { DrilledReset } from '../backup/listing/backup-status.js';
 import type { DirectoryPlace } from '../replay/examination/directory-place.js';
+import type { CheckName } from './check-names.js';
 import type { LogFacts, LogIntake } from './log-facts.js';
 import type { MetricsWindow } from './series/metrics.js';
 import type { MemberSeries, MetricsHistory } from './series/series.js';
@@ -459,6 +460,12 @@ export interface Facts {
   readonly hashes: readonly HashFacts[] | undefined;
   /** Why they were not, although several voters answered. */
   readonly hashProblem?: string | undefined;
+  /** The checks that the user does not demand. */
+  readonly skipped?: readonly CheckName[] | undefined;
+  /** Why the keys that a check needs could not be read. */
+  readonly obstacles?: Readonly<Partial<Record<CheckName, string>>> | undefined;
+  /** Whether a member serves keys through the v2 API. */
+  readonly hasV2Keys?: boolean | undefined;
   /**
    * The largest key ranges, in descending order. Undefined if there was no reason to look for them.
    */

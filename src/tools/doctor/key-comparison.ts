@@ -2,12 +2,6 @@
 
 import type { HashFacts, LogPosition } from './facts.js';
 
-/**
- * Larger databases are hashed only on request, because etcd blocks writes while it computes the
- * hash: 0.3 s for each gigabyte that is in the page cache, and longer for the rest.
- */
-export const MAX_HASHED_BYTES = 256 * 1024 * 1024;
-
 /** A hash covers the history since the last compaction, so both revisions must be the same. */
 export function areComparable(a: HashFacts, b: HashFacts): boolean {
   return a.revision === b.revision && a.compactRevision === b.compactRevision;

@@ -266,7 +266,7 @@ function withSeverity(verdict: Verdict): Verdict & { readonly severity: Severity
 /** Formats the result as a JSON object. */
 export function reportJson(
   facts: Facts,
-  { verdicts, checks, isHealthy }: Conclusion,
+  { verdicts, checks, isHealthy, open }: Conclusion,
   found: readonly string[] = directoryNotes(facts),
   summary?: IncidentSummary,
 ): string {
@@ -278,7 +278,7 @@ export function reportJson(
   );
   const keyCounts = graded.length === 0 ? undefined : graded;
   const report = {
-    healthy: isHealthy,
+    healthy: isHealthy && open.length === 0,
     checks,
     verdicts: verdicts.map(withSeverity),
     incidents,

@@ -4,7 +4,9 @@
  * verdicts as they are, so the optional fields of a step let a script carry it out.
  */
 
+import type { Shortfall } from '../../base/shortfall.js';
 import type { VerdictId } from './catalogue/catalogue.js';
+import type { CheckName } from './check-names.js';
 import type { Facts } from './facts.js';
 
 /** A change to the settings of a member. */
@@ -95,7 +97,7 @@ export interface Verdict {
 
 /** One of the five questions whose answers make a cluster healthy. */
 export interface Check {
-  readonly name: 'quorum' | 'data' | 'latency' | 'space' | 'certificates';
+  readonly name: Exclude<CheckName, 'at-rest-keys'>;
   readonly state: 'ok' | 'failed' | 'not-checked' | 'not-applicable';
   /** The evidence, or the reason for which the check was not made. */
   readonly detail: string;
@@ -105,8 +107,14 @@ export interface Check {
 export interface Conclusion {
   readonly verdicts: readonly Verdict[];
   readonly checks: readonly Check[];
-  /** Whether nothing has failed. Checks that could not be made do not count. */
+  /** Whether nothing has failed. The cluster is known to be healthy only if no check is open, too. */
   readonly isHealthy: boolean;
+  /** The checks that apply, but have no result and were not skipped. */
+  readonly open: readonly OpenCheck[];
+}
+
+export interface OpenCheck extends Shortfall {
+  readonly name: CheckName;
 }
 
 /** A verdict as a rule returns it, before `evidence-gate.ts` has decided on its procedures. */

@@ -49,13 +49,13 @@ it('a healthy cluster shows the evidence of each check', () => {
 `);
 });
 
-it('a check that was not made is in the first line, and keeps the exit code', () => {
+it('a check that was not made is in the first line, and is no sign of health', () => {
   const large = { status: { usedBytes: 510e6, databaseBytes: 510e6 } };
   const hashProblem = 'the hashes of a large database need --compare-hashes';
   const facts = three([large, large, large], { hashes: undefined, hashProblem });
   expect(textOf(facts)).toMatch(/^No problem found: .* Not checked: data\.\n.*--compare-hashes/s);
   expect(JSON.parse(reportJson(facts, conclude(facts)))).toMatchObject({
-    healthy: true,
+    healthy: false,
     checks: { 1: { name: 'data', state: 'not-checked' } },
   });
 });

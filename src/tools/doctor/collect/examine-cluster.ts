@@ -1,6 +1,6 @@
 /**
  * Observes the running members of a cluster for a few seconds. It samples their metrics at the
- * start and at the end, and in between compares the hashes of their keys and tries a read at each.
+ * start and at the end, and in between asks how far each member is, and tries a read there.
  */
 
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
@@ -11,6 +11,7 @@ import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { Facts, MemberFacts, ServerFacts } from '../facts.js';
 import { isLeaderless } from '../member-state.js';
 import { hasTooManyWatches, mayReadMore } from '../rules/clients.js';
+import { isBehindSource } from '../rules/standby.js';
 import { total } from '../series/metrics.js';
 import { SIGNALS } from '../series/signals.js';
 import { Span } from '../series/span.js';
@@ -19,7 +20,7 @@ import { formerlySlowSeconds } from '../slowness/evidence/symptoms.js';
 import { sampleOf } from '../slowness/evidence/tracks.js';
 import type { LatencyProbes } from '../slowness-facts.js';
 import { busiestClients, connectionsTo, localPort } from './client-traffic.js';
-import { compareKeys } from './compare-keys.js';
+import { readPositions, type Voters } from './compare-keys.js';
 import type { ClusterAccess, ExaminedServer } from './examined-server.js';
 import { type FoundCluster, findMembers } from './find-members.js';
 import { probeLatency } from './latency-probes.js';
@@ -34,8 +35,8 @@ const MAX_FURTHER_SAMPLES = 2;
 /** This much traffic to clients between two samples may be a part of large reads. */
 const NOTABLE_SENT_BYTES = 8 * 1024 * 1024;
 
-interface ExaminedCluster
-  extends Pick<Facts, 'servers' | 'members' | 'clusterId' | 'hashes' | 'hashProblem'> {
+interface ExaminedCluster extends Pick<Facts, 'servers' | 'members' | 'clusterId'> {
+  readonly voters: Voters;
   /** The servers with their open clients, for further requests. */
   readonly examined: readonly ExaminedServer[];
 }
@@ -62,12 +63,11 @@ export async function examineCluster(
   const window = sleep(WINDOW_MILLIS);
   const learners = members.filter(({ isLearner }) => isLearner).map(({ id }) => id);
   const voters = answering.filter(({ status }) => !learners.includes(status?.memberId ?? ''));
-  // The reads come first, because they would wait for the hashing.
   const readMillis = await Promise.all(
     voters.map((server) => tryReading(server, access, omissions)),
   );
   const caughtUp = voters.filter((_, at) => readMillis[at] !== undefined);
-  const { positions, ...compared } = await compareKeys(voters, caughtUp, access, omissions);
+  const positions = await readPositions(voters, access, omissions);
   await Promise.all([observeRefusals(answering), window]);
   await Promise.all(answering.map((server) => server.sample()));
   const seemsSlow =
@@ -94,7 +94,7 @@ export async function examineCluster(
     }),
     members,
     clusterId,
-    ...compared,
+    voters: { all: voters, caughtUp },
   };
 }
 
@@ -110,6 +110,7 @@ function factsWithoutAnswers({
   members,
   clusterId,
 }: FoundCluster): ExaminedCluster {
+  const voters = { all: [], caughtUp: [] };
   const servers = examined.map((server) => server.facts(memberIdAt(server, members), undefined));
   // A member that rejects our connection or call is running. And if the user has named only data
   // directories and no endpoint, the members listed in them may be running where this machine
@@ -120,12 +121,12 @@ function factsWithoutAnswers({
     return stranger === undefined && ['tls', 'http2', 'call'].includes(failure?.layer ?? '');
   });
   if (!isKnownOnlyFromDirectories && !isRejected)
-    return { examined, servers, members, clusterId, hashes: undefined };
+    return { examined, servers, members, clusterId, voters };
   // Keep the servers that are repairing their own files. A damaged member needs an intact one from
   // which to fetch the data, so the advice for it depends on knowing which others are damaged too.
   const repairing = servers.filter(({ isNamed, isRepairing }) => !isNamed && isRepairing);
   const kept = [...named.map(factsSoFar), ...repairing];
-  return { examined: named, servers: kept, members: [], hashes: undefined };
+  return { examined: named, servers: kept, members: [], voters };
 }
 
 /** Records what could not be found out about a server that answers. */
@@ -220,7 +221,8 @@ async function tryReading(
   { callOptions }: ClusterAccess,
   omissions: Omissions,
 ): Promise<number | undefined> {
-  if (client === undefined || !status?.leaderId || status.follow !== undefined) return undefined;
+  // A read at a standby waits for the changes of its source.
+  if (client === undefined || !status?.leaderId || isBehindSource(status)) return undefined;
   const started = nodeClock.monotonicMillis();
   try {
     await client.kv.range({ key: 'health', countOnly: true }, callOptions());

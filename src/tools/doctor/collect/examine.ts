@@ -14,14 +14,17 @@ import { RpcError } from '../../../protocol/proto/errors.js';
 import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import { parseCertificates } from '../../../protocol/tls/key-pair.js';
 import { pemBlocks } from '../../../protocol/tls/x509/pem.js';
+import { servesV2Keys } from '../../files/snapshots/v2-keys.js';
 import type { AtRestConfig } from '../../nodes/at-rest-keys.js';
 import { ClusterSource } from '../../sources/cluster-source.js';
+import type { CheckName } from '../check-names.js';
 import type { DirectoryFacts, Facts, PortFacts, ServerFacts } from '../facts.js';
 import { isDown, nameOf } from '../member-state.js';
 import type { GuessedEndpoint } from '../own-connection.js';
 import { initialCluster, textOf, urlsOf } from '../settings.js';
 import { shareAddress } from '../urls.js';
 import { unreadableObjects } from './at-rest-keys.js';
+import { compareKeys, type LargeHashes } from './compare-keys.js';
 import { examineCluster } from './examine-cluster.js';
 import type { ExaminedLogs } from './examine-logs.js';
 import type { ClusterAccess } from './examined-server.js';
@@ -43,6 +46,8 @@ export interface ExamineOptions extends ExaminedLogs {
   readonly peerIdentity?: PeerIdentity | undefined;
   /** How the API server of this node reads its objects. */
   readonly atRest?: AtRestConfig | undefined;
+  readonly skipped?: readonly CheckName[];
+  readonly largeHashes?: LargeHashes;
   /** What could not be examined so far. */
   readonly omissions?: Omissions;
 }
@@ -59,7 +64,7 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     identity: options.peerIdentity,
   });
   surveyNamedPorts(survey, options);
-  const { examined, ...cluster } = await examineCluster(
+  const { examined, voters, ...cluster } = await examineCluster(
     endpoints,
     access,
     formerMembers,
@@ -67,17 +72,25 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     omissions,
   );
   const ports = await survey.results();
-  const { client, status } = examined.find((server) => server.client !== undefined) ?? {};
+  const {
+    client,
+    status,
+    endpoint = '',
+  } = examined.find((server) => server.client !== undefined) ?? {};
   // A standby that is still making its first copy does not have all keys yet.
   const hasKeys = client !== undefined && status?.follow?.phase !== 'copying';
   const terminating = hasKeys ? await readNamespaces(client, access, omissions) : undefined;
   const unreadable = hasKeys ? await tryAtRestKeys(client, options, omissions) : undefined;
+  const hasV2Keys = status && (await servesV2Keys({ ...access, endpoint }, status.version));
   const facts: Facts = {
+    ...(hasV2Keys && { hasV2Keys }),
+    ...(options.skipped?.length && { skipped: options.skipped }),
     ...(unreadable && { unreadableObjects: unreadable }),
     ...(terminating?.length && { terminating }),
     atMillis: nodeClock.wallMillis(),
     connectionFlags,
     ranges: undefined,
+    hashes: undefined,
     directories,
     ...cluster,
     servers: withoutFailedGuesses(cluster.servers, options, omissions),
@@ -95,10 +108,13 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     savedAlarms: options.savedAlarms,
     omissions: omissions.all,
     failures: omissions.failures,
+    obstacles: omissions.obstacles,
   };
   omitUnreachable(facts, omissions);
   if (client === undefined || status === undefined) return facts;
-  return { ...facts, ...(await sampleKeys(facts, { client, status, access, omissions })) };
+  const hashes = await compareKeys(voters, facts, access, options.largeHashes);
+  const samples = await sampleKeys(facts, { client, status, access, omissions });
+  return { ...facts, ...hashes, ...samples };
 }
 
 /**
@@ -204,7 +220,7 @@ async function tryAtRestKeys(
     const source = new ClusterSource({ client, name: '', callOptions, serializable: true });
     return await unreadableObjects(source, atRest);
   } catch (error) {
-    omissions.add(`at-rest keys: ${errorText(error)}`, isUnanswered(error));
+    omissions.addObstacle('at-rest-keys', `at-rest keys: ${errorText(error)}`);
     return undefined;
   }
 }

@@ -57,8 +57,6 @@ export interface ClusterAccess {
   readonly environment: Environment;
   /** Further URLs at which members may serve their metrics, in any order. */
   readonly metricsUrls?: readonly string[] | undefined;
-  /** Whether the user accepts that the hash of a large database blocks writes. */
-  readonly hashesAnySize?: boolean | undefined;
 }
 
 /** Interval at which to check whether a connection attempt has failed. */

@@ -63,7 +63,7 @@ async function readRanges({
     }
     return found;
   } catch (error) {
-    omissions.addError('largest ranges', error);
+    omissions.addObstacle('space', `largest ranges: ${errorText(error)}`);
     return undefined;
   }
 }

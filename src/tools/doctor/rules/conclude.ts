@@ -1,12 +1,14 @@
 /**
  * Draws the doctor's conclusion: the verdicts, and five checks. A check is ok only on evidence from
- * the running members, and fails only on evidence too. A missing fact leaves it not checked.
+ * the running members, and fails only on evidence too. A missing fact leaves it not checked,
+ * which is a shortfall unless the user has skipped that check.
  */
 
 import { counted } from '../../../base/counted.js';
 import { listText } from '../../../base/list-text.js';
 import type { VerdictId } from '../catalogue/catalogue.js';
 import type { Facts, MemberFacts, ServerFacts } from '../facts.js';
+import type { Incident } from '../incident.js';
 import { areAllEqual } from '../key-comparison.js';
 import { lackOfLeader } from '../log-state.js';
 import { answering, isDown, isLeaderless, isSilent, nameOf, votersOf } from '../member-state.js';
@@ -15,8 +17,9 @@ import { valueText } from '../slowness/causes/wording.js';
 import { SLOW_MILLIS, usualReadMillis } from '../slowness/evidence/probes.js';
 import { formerlySlowSeconds, isSlowNow } from '../slowness/evidence/symptoms.js';
 import { tracksOf } from '../slowness/evidence/tracks.js';
+import { incidentsOf } from '../slowness/incidents.js';
 import { shareAddress } from '../urls.js';
-import type { Check, Conclusion, Verdict } from '../verdict.js';
+import type { Check, Conclusion, OpenCheck, Verdict } from '../verdict.js';
 import { knownAuthorities } from './certificates.js';
 import { largeReads } from './clients.js';
 import { diagnose } from './diagnose.js';
@@ -38,6 +41,8 @@ const byVerdict =
   (_, verdicts) =>
     verdicts.find(({ id }) => ids.includes(id))?.title;
 
+const SPACE_IDS: readonly VerdictId[] = ['quota-full', 'alarm-stale', 'quota-near', 'disk-full'];
+
 const slownessVerdict = byVerdict(
   'apply-lags',
   'blocking-defrag',
@@ -57,10 +62,7 @@ const CHECKS: Readonly<Record<Check['name'], Definition>> = {
   quorum: { failure: lackOfQuorum, judge: quorum, isAboutNow: true },
   data: { failure: byVerdict('keys-differ', 'data-differs'), judge: equalData },
   latency: { failure: slowness, judge: latency, isAboutNow: true },
-  space: {
-    failure: byVerdict('quota-full', 'alarm-stale', 'quota-near', 'disk-full'),
-    judge: space,
-  },
+  space: { failure: lackOfSpace, judge: space },
   certificates: {
     failure: byVerdict('certificate-expired', 'certificate-expires', 'certificate-refused'),
     judge: certificates,
@@ -74,7 +76,41 @@ export function conclude(facts: Facts): Conclusion {
     ...outcomeOf(definition, facts, verdicts),
   }));
   const isHealthy = verdicts.length === 0 && checks.every(({ state }) => state !== 'failed');
-  return { verdicts, checks, isHealthy };
+  const open = openChecks(facts, checks).filter(({ name }) => !facts.skipped?.includes(name));
+  return { verdicts, checks, isHealthy, open };
+}
+
+function openChecks(facts: Facts, checks: readonly Check[]): readonly OpenCheck[] {
+  // The checks are about running members, so they do not apply to files, logs and metrics alone.
+  if (facts.servers.length === 0) {
+    const text = 'the saved metrics show slowness, but not whether it is over';
+    const isOpen = unfinishedIncidents(facts).some(({ isTimed }) => !isTimed);
+    return isOpen ? [{ name: 'latency', kind: 'unconfirmed', text }] : [];
+  }
+  const unmade = checks.filter(({ state }) => state === 'not-checked');
+  const ofKeys = facts.obstacles?.['at-rest-keys'];
+  return [
+    ...unmade.map(({ name, detail }) => ({ name, text: `not checked: ${name}: ${detail}` })),
+    ...(ofKeys ? [{ name: 'at-rest-keys', text: `not checked: ${ofKeys}` } as const] : []),
+  ].map((each) => ({ ...each, kind: 'unchecked' }));
+}
+
+/** Returns the incidents with which the logs or metrics end, unless a member tells how it is now. */
+function unfinishedIncidents(facts: Facts): readonly Incident[] {
+  if (answering(facts).length > 0) return [];
+  return incidentsOf(facts).filter(({ state }) => state === 'unknown');
+}
+
+/** The last thing that is known of the cluster counts, until something shows that it is over. */
+function unfinishedText(facts: Facts, isOfSpace: boolean): string | undefined {
+  const incident = unfinishedIncidents(facts).find(
+    ({ isTimed, causes }) => isTimed && SPACE_IDS.includes(causes[0].id) === isOfSpace,
+  );
+  return incident && `nothing shows that this is over: ${incident.causes[0].title}`;
+}
+
+function lackOfSpace(facts: Facts, verdicts: readonly Verdict[]): string | undefined {
+  return byVerdict(...SPACE_IDS)(facts, verdicts) ?? unfinishedText(facts, true);
 }
 
 function outcomeOf(
@@ -152,6 +188,7 @@ function equalData(facts: Facts): Outcome {
   const learners = hasLearner ? '; learners give no hash' : '';
   if (voters.length === 1)
     return { state: 'not-applicable', detail: `there is only one voter${learners}` };
+  if (facts.skipped?.includes('data')) return notChecked('skipped with --skip');
   if (hashes === undefined)
     return unlessAllAnswer(facts) ?? notChecked(facts.hashProblem ?? 'the members gave no hashes');
   const lacking = votersWithout(facts, ({ memberId }) =>
@@ -175,7 +212,7 @@ function equalData(facts: Facts): Outcome {
 function slowness(facts: Facts, verdicts: readonly Verdict[]): string | undefined {
   const names = tracksOf(facts).flatMap((track) => (isSlowNow(track) ? track.name : []));
   const measured = names.length === 0 ? undefined : `requests are slow at ${listText(names)}`;
-  return slownessVerdict(facts, verdicts) ?? measured;
+  return slownessVerdict(facts, verdicts) ?? measured ?? unfinishedText(facts, false);
 }
 
 /** Reads need not wait for the disk, so its times count too. Both are those of the slowest member. */
@@ -216,6 +253,8 @@ function space(facts: Facts): Outcome {
     return unlessAllAnswer(facts) ?? notChecked(`there are no metrics of ${unmeasured}`);
   const alarm = all.flatMap(({ server }) => server.status?.alarms ?? [])[0];
   if (alarm !== undefined) return { state: 'failed', detail: `the ${alarm.kind} alarm is active` };
+  // The largest ranges are read only if they may reveal a problem that the sizes do not show.
+  if (facts.obstacles?.space !== undefined) return notChecked(facts.obstacles.space);
   if (all.every(({ quotaBytes }) => !Number.isFinite(quotaBytes))) return ok('no quota, no alarm');
   const share = Math.max(...all.map(({ fileBytes, quotaBytes }) => fileBytes / quotaBytes));
   return ok(`${valueText(share, 'share')} of the quota, no alarm`);

@@ -1,6 +1,7 @@
 /**
  * The doctor's rule for a cluster that is slow now. Each cause of an incident that is still going on
- * is a verdict. Incidents that are over are no verdicts, so that they leave the exit code alone.
+ * is a verdict. Incidents that are over leave the exit code alone, and one whose end is unknown fails
+ * a check (`conclude.ts`).
  */
 
 import { CATALOGUE } from '../catalogue/catalogue.js';

@@ -4,6 +4,7 @@
  */
 
 import { counted } from '../../../base/counted.js';
+import type { ServerStatus } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import type { Rule } from '../verdict.js';
 
@@ -40,13 +41,19 @@ export const lateWrites: Rule = (facts) =>
     ];
   });
 
+/** Whether a member belongs to a standby that does not keep up with its source. */
+export function isBehindSource({ follow }: Pick<ServerStatus, 'follow'>): boolean {
+  if (follow === undefined || follow.phase === 'promoted') return false;
+  const { phase, lagMillis, problems } = follow;
+  return phase !== 'following' || lagMillis > MAX_LAG_MILLIS || problems.length > 0;
+}
+
 /** Reports a standby that does not keep up with its source. */
 export const laggingStandby: Rule = (facts) => {
   const evidence = answering(facts).flatMap((server) => {
     const follow = server.status?.follow;
-    if (follow === undefined || follow.phase === 'promoted') return [];
+    if (follow === undefined || !isBehindSource({ follow })) return [];
     const { phase, lagMillis, lagRevisions, problems, source } = follow;
-    if (phase === 'following' && lagMillis <= MAX_LAG_MILLIS && problems.length === 0) return [];
     const lag = `${counted(lagRevisions, 'revision')} and ${Math.round(lagMillis / 1000)} seconds`;
     return [`${serverName(facts, server)} is ${phase}, ${lag} behind ${source}`, ...problems];
   });

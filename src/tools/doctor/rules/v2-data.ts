@@ -8,14 +8,18 @@ const DELETE_ADVICE =
 const SNAPSHOT_ADVICE =
   'Once all members run 3.5 without --enable-v2, restart each in turn with --snapshot-count=1, and again without it';
 
+const SERVED_NOTE =
+  'the cluster has keys of the v2 API, which no v3 client sees and no snapshot includes. They block the upgrade to etcd 3.6. GET /v2/keys?recursive=true lists them';
+
 /** Mentions v2 data that blocks the upgrade to 3.6. It does no harm until then, so it is no verdict. */
-export function v2Notes({ directories }: Facts): readonly string[] {
-  return directories.flatMap(({ path, v2 }) => {
+export function v2Notes({ directories, hasV2Keys }: Facts): readonly string[] {
+  const ofDirectories = directories.flatMap(({ path, v2 }) => {
     if (v2 === undefined) return [];
     const mayHaveKeys = v2.stored > 0 || v2.writtenPaths.length > 0;
     const advice = mayHaveKeys ? `${DELETE_ADVICE} ${SNAPSHOT_ADVICE}` : SNAPSHOT_ADVICE;
     return `etcd 3.6 would refuse ${path}: ${findings(v2).join('; ')}. ${advice}`;
   });
+  return hasV2Keys ? [SERVED_NOTE, ...ofDirectories] : ofDirectories;
 }
 
 function findings({ stored, storedPaths, requests, writtenPaths }: V2Facts): string[] {
