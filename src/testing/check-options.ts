@@ -20,18 +20,16 @@ const ADVICE = {
 };
 
 /**
- * Names the mistakes that TypeScript would have caught. Options with which a server can start get a
- * warning of the process.
- * @throws TypeError if no server could start with them
+ * Refuses the mistakes that TypeScript would have caught. A test could otherwise pass on another
+ * server than its author has asked for.
+ * @throws TypeError
  */
 export function checkOptions(caller: keyof typeof OPTIONS, options: unknown): void {
-  if (typeof options !== 'object' || options === null) {
-    process.emitWarning(`etcdkit: ${caller} takes an object with options, not ${String(options)}`);
-    return;
-  }
-  const { seed, flags, port, members, storage, tls, auth } = options as Record<string, unknown>;
-  if (seed !== undefined && typeof seed !== 'function')
-    throw new TypeError(`${caller} has no option "seed"; ${SEED}`);
+  if (typeof options !== 'object' || options === null)
+    throw new TypeError(`${caller} takes an object with options, not ${String(options)}`);
+  const { flags, port, members, storage, tls, auth } = options as Record<string, unknown>;
+  const [unknown] = unknownOptions(`${caller} has no option`, options, OPTIONS[caller], ADVICE);
+  if (unknown !== undefined) throw new TypeError(unknown);
   if (typeof storage === 'object' && typeof Object(storage).directory !== 'string')
     throw new TypeError(`"storage" of ${caller} names no directory; ${DIRECTORY}`);
   if (flags && !Array.isArray(flags))
@@ -42,12 +40,12 @@ export function checkOptions(caller: keyof typeof OPTIONS, options: unknown): vo
     if (typeof value === 'string')
       throw new TypeError(`"${name}" of ${caller} is a number, not text`);
   }
-  const warnings = unknownOptions(`${caller} has no option`, options, OPTIONS[caller], ADVICE);
   if (typeof storage === 'string' && !['memory', 'disk'].includes(storage))
-    warnings.push(`"storage" of ${caller} is taken as 'disk', not '${storage}'; ${DIRECTORY}`);
+    throw new TypeError(`"storage" of ${caller} is 'memory' or 'disk'; ${DIRECTORY}`);
   for (const [name, value] of Object.entries({ tls, auth })) {
     if (value && value !== true)
-      warnings.push(`"${name}" of ${caller} is taken as true; the result has what a client needs`);
+      throw new TypeError(
+        `"${name}" of ${caller} is true or false; the result has what a client needs`,
+      );
   }
-  for (const text of warnings) process.emitWarning(`etcdkit: ${text}`);
 }

@@ -136,9 +136,9 @@ const FAULTS = {
   'slow-disk': {
     parameters: ['DURATION', '[MEMBER]'],
     effect: 'each write to the disk takes that much longer',
-    make({ members, millis, warn }) {
-      if (members.some(({ config }) => config.unsafeNoFsync))
-        warn('with --unsafe-no-fsync no write waits for the disk');
+    make({ members, millis }) {
+      if (millis > 0 && members.some(({ config }) => config.unsafeNoFsync))
+        throw new ToolError('failed', 'with --unsafe-no-fsync no write waits for the disk');
       for (const member of members) member.slowDisk(millis);
     },
   },

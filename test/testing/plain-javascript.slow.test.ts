@@ -28,9 +28,8 @@ describe('the options of a test server', () => {
     [{ members: 3 }, 'startEtcd has no option "members"; it starts one member'],
     [{ flag: [] }, 'did you mean "flags"?'],
     [{ storage: './data' }, "storage: { directory: 'PATH' }"],
-  ])('get a warning if the server can start: %j', async (options, text) => {
-    await started(startEtcd(options));
-    expect(warnings).toEqual([expect.stringContaining(text)]);
+  ])('are refused if they would start another server than is meant: %j', async (options, text) => {
+    await expect(startEtcd(options)).rejects.toThrow(text);
   });
 
   it.each([
@@ -38,7 +37,7 @@ describe('the options of a test server', () => {
     [{ flags: '--max-txn-ops=5' }, '"flags" of startCluster is a list'],
     [{ storage: { dir: 'data' } }, '"storage" of startCluster names no directory'],
     [{ members: '3' }, '"members" of startCluster is a number'],
-  ])('are refused if it cannot: %j', async (options, text) => {
+  ])('are refused if no server can start with them: %j', async (options, text) => {
     await expect(startCluster(options)).rejects.toThrow(text);
   });
 
