@@ -1,6 +1,7 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { formatGoMillis } from '../base/go-format.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
+import { refuseStrayArguments } from '../cli/etcdctl/endpoint/stray-arguments.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
@@ -38,6 +39,7 @@ export default class Defrag extends ClientCommand<typeof FLAGS> {
   static override flags = FLAGS;
 
   protected override async execute({ flags }: ParsedArguments<typeof FLAGS>): Promise<void> {
+    refuseStrayArguments(this.parsedArguments.positionals, this.invocation.program);
     if (flags['data-dir'] !== '') return this.#defragDirectory(flags['data-dir']);
     if (this.invocation.program === 'etcdutl') {
       throw new CommandFailure(ExitCode.Error, 'required flag(s) "data-dir" not set');

@@ -1,10 +1,12 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import { requireNoShortfall } from '../base/shortfall.js';
 import { withoutUrlSecrets } from '../base/url-secrets.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { repeatedLine } from '../cli/frame/guess/repeated-line.js';
 import { manifestJson, manifestText } from '../cli/kubernetes/manifest-report.js';
 import { withNamedObject } from '../cli/kubernetes/named-object.js';
 import {
@@ -26,6 +28,7 @@ const FLAGS = {
   }),
   ...OBJECT_FLAGS,
   'show-secrets': boolFlag('also write Secrets, with their contents'),
+  'omit-secrets': boolFlag('leave Secrets out'),
   ...PROVIDER_CONFIG_FLAG,
   ...LISTING_FLAGS,
   ...LOG_FLAGS,
@@ -35,12 +38,12 @@ const FLAGS = {
 export default class Manifests extends SourceCommand<typeof FLAGS> {
   static override summary = 'Writes Kubernetes objects as YAML files for kubectl apply';
   static override description =
-    'Writes the Kubernetes objects of the cluster, or of a snapshot, backup, data directory or endpoint, as a tree of YAML files that "kubectl apply" accepts in any cluster. --rev reads an earlier revision of any source. Removes what the cluster has assigned (UIDs, status, addresses), leaves out what Kubernetes recreates, and adds the cluster-scoped objects that the selected ones need. Secrets are written only with --show-secrets. Exits with 1 if an object could not be written.';
+    'Writes the Kubernetes objects of the cluster, or of a snapshot, backup, data directory or endpoint, as a tree of YAML files that "kubectl apply" accepts in any cluster. --rev reads an earlier revision of any source. Removes what the cluster has assigned (UIDs, status, addresses), leaves out what Kubernetes recreates, and adds the cluster-scoped objects that the selected ones need. If Secrets are selected, --show-secrets or --omit-secrets must say whether to write them. Exits with 7 if an object could not be written.';
   static override knownAs = ['export|dump KIND => --kind KIND --to DIR'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'manifests [options] --to <directory>';
   static override examples = [
-    '<%= config.bin %> manifests --from backup.db --namespace shop --to shop',
+    '<%= config.bin %> manifests --from backup.db --namespace shop --show-secrets --to shop',
     '# One object as it was at an earlier revision\n<%= config.bin %> manifests --rev 1200 -n shop --kind deploy --name web --to web',
   ];
   static override section: Section = 'Key-value commands';
@@ -61,6 +64,10 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     if (directory === '' || directory === '-') {
       throw badArguments('manifests needs --to: the directory for the files');
     }
+    if (flags['show-secrets'] && flags['omit-secrets'])
+      throw badArguments('--show-secrets cannot be combined with --omit-secrets');
+    const lineWith = (flag: string): string =>
+      repeatedLine('manifests', this.argv, this.declaredFlags(), flag);
     const format = this.requireFormat();
     const { request, wanted } = await stateRequest(names, {
       terminal: this.terminal,
@@ -80,11 +87,12 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
         selection,
         decoding,
         onProblem: (line) => this.terminal.error(`${line}\n`),
+        omitsSecrets: flags['omit-secrets'],
+        secretsHint: `To write them:\n  ${lineWith('--show-secrets')}\nTo leave them out:\n  ${lineWith('--omit-secrets')}`,
       });
       const report = { ...summary, directory, revision };
       await this.write(format === 'json' ? manifestJson(report) : manifestText(report));
-      if (summary.problems > 0)
-        throw new CommandFailure(ExitCode.Error, 'the manifests are incomplete');
+      requireNoShortfall(summary.shortfalls);
       requireDecided(selection);
       if (summary.written.size === 0) {
         throw new CommandFailure(ExitCode.Error, 'all selected objects were left out', {

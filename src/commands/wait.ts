@@ -5,6 +5,7 @@ import { formatGoMillis } from '../base/go-format.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { FROM_CLUSTER_FLAG } from '../cli/frame/args/grammar.js';
+import { meansPrefix } from '../cli/frame/args/key-or-prefix.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { callFailure } from '../cli/frame/connection/session.js';
@@ -35,13 +36,13 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Wait extends ClientCommand<typeof FLAGS> {
   static override summary = 'Waits for a healthy cluster, or for a key or its value';
   static override description =
-    'Waits until a key exists, is gone or has a value, or with --healthy until the cluster is healthy. It keeps trying while the cluster cannot be reached, but exits immediately if the login or a permission is refused. It prints nothing if the condition holds, and otherwise the last reason why it did not.';
+    'Waits until a key exists, is gone or has a value, or with --healthy until the cluster is healthy. A key that ends with "/" is a prefix. It keeps trying while the cluster cannot be reached, but exits immediately if the login or a permission is refused. It prints nothing if the condition holds, and otherwise the last reason why it did not.';
   static override knownAs = ['await|wait-for|ready', 'wait|await --for=CONDITION => --healthy'];
   static override usage = 'wait [options] [key]';
   static override examples = [
     '<%= config.bin %> wait --healthy --timeout 30s',
     '<%= config.bin %> wait /jobs/migration --value done --timeout 10m',
-    '<%= config.bin %> wait /workers/ --prefix --gone',
+    '<%= config.bin %> wait /workers/ --gone',
   ];
   static override section: Section = 'Concurrency commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -53,9 +54,6 @@ export default class Wait extends ClientCommand<typeof FLAGS> {
     const { timeout, cluster } = input.flags;
     if (timeout < 0) throw badArguments('--timeout must not be negative');
     const state = keyState(input);
-    if (state?.isPrefix === false && state.key.toString().endsWith('/')) {
-      this.terminal.error('Warning: without --prefix, the keys below this one do not count\n');
-    }
     await this.withSession(async (named) => {
       const session = await named.at(input.flags.from, '--from');
       const condition = state
@@ -101,7 +99,8 @@ function keyState({ flags, positionals }: Input): KeyState | undefined {
   if (value !== '' && (gone || prefix)) {
     throw badArguments('--value cannot be combined with --gone or --prefix');
   }
-  const watched = { key: argumentBytes(key), isPrefix: prefix };
-  if (value !== '') return { ...watched, wanted: argumentBytes(value) };
-  return { ...watched, wanted: gone ? 'gone' : 'exists' };
+  const bytes = argumentBytes(key);
+  // A prefix has no value, so a final "/" is a part of the one key here.
+  if (value !== '') return { key: bytes, isPrefix: false, wanted: argumentBytes(value) };
+  return { key: bytes, isPrefix: meansPrefix(key, prefix), wanted: gone ? 'gone' : 'exists' };
 }

@@ -48,14 +48,11 @@ it.each([
   ['/b', 'the key /b does not exist'],
   ['/a/1 --value=new', 'the key /a/1 has another value'],
   ['/a/1 --gone', 'the key /a/1 exists'],
-  ['/a/ --prefix --gone', '2 keys begin with /a/'],
+  ['/a --prefix --gone', '2 keys begin with /a'],
+  ['/a/ --gone', '2 keys begin with /a/'],
 ])('says why %s does not hold', async (line, reason) => {
   const expected = { stdout: '', stderr: `Error: ${reason}\n`, exitCode: 124 };
   expect(await wait(`${line} --timeout=0`)).toEqual(expected);
-});
-
-it('warns of a directory without --prefix', async () => {
-  expect((await wait('/a/ --gone')).stderr).toContain('without --prefix');
 });
 
 it('gives up when the time is over', async () => {

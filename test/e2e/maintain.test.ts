@@ -65,7 +65,10 @@ describe('a cluster without space', () => {
       errorIsTerminal: true,
     });
     expect(plan.stdout).toMatch(/^\/app\/ +100 kB +\d\.\d MB$/m);
-    expect(plan.stdout).toContain('Nothing was changed');
+    expect(plan).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringMatching(/nothing was changed/),
+    });
 
     const { stdout } = await runCommand(MaintainRecoverSpace, [...argv, '--yes', '-w', 'json']);
     const { result } = JSON.parse(stdout);

@@ -19,7 +19,7 @@ const OMISSIONS: Readonly<Record<OmissionReason, string>> = {
   automatic: 'left out, because each cluster makes its own',
   owned: 'left out, because their owners make them again',
   finished: 'left out, because they have finished and would run again',
-  secret: 'left out, because --show-secrets is not given',
+  secret: 'left out, because of --omit-secrets',
 };
 
 export interface ManifestReport extends ManifestSummary {

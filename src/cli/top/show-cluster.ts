@@ -4,6 +4,7 @@
  */
 
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { type ClusterChoice, chooseCluster } from '../../client/one-cluster.js';
@@ -12,7 +13,6 @@ import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import { ClusterMonitor } from '../../tools/top/cluster-monitor.js';
 import type { ConnectMember, MemberConnection } from '../../tools/top/member-probe.js';
-import { CommandFailure, ExitCode } from '../exit.js';
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import type { App } from './app.js';
@@ -38,7 +38,7 @@ interface OpenCluster {
 /**
  * Runs `top` until the user quits, or prints one report if there is no terminal.
  * @param startsWithKeys whether the user asked for the keys below a prefix, and not for the members
- * @throws CommandFailure if a printed report is incomplete
+ * @throws ShortfallError if a printed report is incomplete
  */
 export async function showCluster(
   display: Display,
@@ -159,7 +159,6 @@ async function printState({ options }: Display, monitor: ClusterMonitor): Promis
   const state = monitor.state();
   await options.write(options.format === 'json' ? clusterRecord(state) : clusterReport(state));
   const reason = monitor.whyIncomplete();
-  if (reason !== undefined) {
-    throw new CommandFailure(ExitCode.Error, `the report is incomplete: ${reason}`);
-  }
+  if (reason !== undefined)
+    requireNoShortfall([{ kind: 'unread', text: `the report is incomplete: ${reason}` }]);
 }

@@ -42,9 +42,9 @@ export default class AuthCanI extends StateCommand<typeof FLAGS> {
   static override argumentMayBeEmpty = (index: number): boolean => index > 1;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const [user, kind, key, end] = input.positionals;
+    const [user, kind, key, end, surplus] = input.positionals;
     const access = ACCESS_KINDS.find((known) => known === kind?.toLowerCase());
-    if (user === undefined || access === undefined || key === undefined) {
+    if (user === undefined || access === undefined || key === undefined || surplus !== undefined) {
       throw badArguments('auth can-i requires user name, read or write, and key [range_end]');
     }
     const range = wantedRange(key, end, input.flags);

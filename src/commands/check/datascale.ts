@@ -1,6 +1,7 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { checkDataScale } from '../../cli/etcdctl/check/data-scale-check.js';
 import { LOAD_NAMES, loadModel } from '../../cli/etcdctl/check/load-model.js';
+import { refuseStrayArguments } from '../../cli/etcdctl/endpoint/stray-arguments.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 
@@ -29,6 +30,7 @@ export default class CheckDatascale extends ClientCommand<typeof FLAGS> {
   static override flags = FLAGS;
 
   protected override async execute({ flags }: ParsedArguments<typeof FLAGS>): Promise<void> {
+    refuseStrayArguments(this.parsedArguments.positionals, this.invocation.program);
     const options = {
       model: loadModel(flags.load),
       prefix: flags.prefix,

@@ -1,6 +1,7 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { LOAD_NAMES, loadModel } from '../../cli/etcdctl/check/load-model.js';
 import { checkPerformance } from '../../cli/etcdctl/check/performance-check.js';
+import { refuseStrayArguments } from '../../cli/etcdctl/endpoint/stray-arguments.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 
@@ -28,6 +29,7 @@ export default class CheckPerf extends ClientCommand<typeof FLAGS> {
   static override flags = FLAGS;
 
   protected override async execute({ flags }: ParsedArguments<typeof FLAGS>): Promise<void> {
+    refuseStrayArguments(this.parsedArguments.positionals, this.invocation.program);
     const options = {
       model: loadModel(flags.load),
       prefix: flags.prefix,

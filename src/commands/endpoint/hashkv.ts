@@ -1,4 +1,5 @@
 import { valueFlag } from '../../base/flags/declaration.js';
+import { refuseStrayArguments } from '../../cli/etcdctl/endpoint/stray-arguments.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import { ENDPOINT_FLAGS, type Section } from '../../cli/frame/catalog/programs.js';
@@ -22,6 +23,7 @@ export default class EndpointHashKv extends ClientCommand<typeof FLAGS> {
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    refuseStrayArguments(this.parsedArguments.positionals, this.invocation.program);
     await this.withSession(async (session, printer) => {
       const found: HashKv[] = [];
       let failure: unknown;

@@ -1,4 +1,5 @@
 import { checkHealth } from '../../cli/etcdctl/endpoint/health-check.js';
+import { refuseStrayArguments } from '../../cli/etcdctl/endpoint/stray-arguments.js';
 import { reportedFailure } from '../../cli/exit.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import { ENDPOINT_FLAGS, type Section } from '../../cli/frame/catalog/programs.js';
@@ -22,6 +23,7 @@ export default class EndpointHealth extends ClientCommand<typeof ENDPOINT_FLAGS>
   protected override readonly loggerName = 'client';
 
   protected override async execute(): Promise<void> {
+    refuseStrayArguments(this.parsedArguments.positionals, this.invocation.program);
     await this.withSession(async (session, printer) => {
       const endpoints = await targetEndpoints(session, session.values.cluster === true);
       // The results, in the order in which the endpoints answer.

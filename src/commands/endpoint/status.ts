@@ -1,3 +1,4 @@
+import { refuseStrayArguments } from '../../cli/etcdctl/endpoint/stray-arguments.js';
 import { reportedFailure } from '../../cli/exit.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import { ENDPOINT_FLAGS, type Section } from '../../cli/frame/catalog/programs.js';
@@ -23,6 +24,7 @@ commas between the values; -w table shows the same values under headings.`;
   static override flags = ENDPOINT_FLAGS;
 
   protected override async execute(): Promise<void> {
+    refuseStrayArguments(this.parsedArguments.positionals, this.invocation.program);
     await this.withSession(async (session, printer) => {
       const found: Status[] = [];
       let failure: unknown;

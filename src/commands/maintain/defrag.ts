@@ -19,9 +19,9 @@ const FLAGS = {
  * `maintain defrag`, which only etcdkit has: defragments a cluster while it keeps serving requests.
  */
 export default class MaintainDefrag extends MaintainCommand<typeof FLAGS> {
-  static override summary = 'Defragments all members of a cluster, one after another';
+  static override summary = 'Defragments all voting members, one after another';
   static override description =
-    'Prints a plan and, with --yes or after confirmation on a terminal, carries it out: the most fragmented member first and the leader last, after a leadership transfer. Between two steps all members must have caught up. It stops if anything unexpected happens. One endpoint is enough; the other members are found through it.';
+    'Prints a plan and, with --yes or after confirmation on a terminal, carries it out: the most fragmented member first and the leader last, after a leadership transfer. Between two steps all members must have caught up. It stops if anything unexpected happens. A script needs --yes or --dry-run. One endpoint is enough; the other members are found through it.';
   static override knownAs = ['defragment|repack|shrink'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'maintain defrag';

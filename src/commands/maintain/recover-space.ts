@@ -41,7 +41,7 @@ const STANDBY_REMEDY = {
 export default class MaintainRecoverSpace extends MaintainCommand<typeof CONFIRM_FLAGS> {
   static override summary = 'Compacts, defragments and disarms the NOSPACE alarm';
   static override description =
-    'Shows which keys fill the database, and prints a plan: compact the history, defragment the members one after another, the leader last, and disarm the NOSPACE alarm. Carries it out with --yes or after confirmation on a terminal, and stops if anything unexpected happens. Reads the sizes from a snapshot, which needs space in the temporary directory. After the compaction, earlier values of keys can no longer be read.';
+    'Shows which keys fill the database, and prints a plan: compact the history, defragment the members one after another, the leader last, and disarm the NOSPACE alarm. Carries it out with --yes or after confirmation on a terminal, and stops if anything unexpected happens. A script needs --yes or --dry-run. Reads the sizes from a snapshot, which needs space in the temporary directory. After the compaction, earlier values of keys can no longer be read.';
   static override knownAs = ['gc|vacuum|prune|cleanup|clean|bgrewriteaof => --dry-run'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'maintain recover-space';
@@ -73,7 +73,7 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof CONFIRM
         steps,
         text: `\n${prefixesText(largest)}${advice}`,
         json: { needs_deletion: needsDeletion, prefixes: largest.map(prefixJson) },
-        shortfall: needsDeletion ? `the database is still full: ${remedy.after}` : undefined,
+        unreachable: needsDeletion ? `the database is still full: ${remedy.after}` : undefined,
       };
       await this.offer(plan, session);
     });

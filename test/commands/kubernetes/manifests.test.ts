@@ -88,7 +88,7 @@ it('no name from the data leaves the directory, or shares a file with another', 
   expect(result.stderr).toContain(
     'shop/b is left out: the object has a name that does not match its key',
   );
-  expect(result.exitCode).toBe(1);
+  expect(result.exitCode).toBe(7);
 });
 
 it('names each value that it cannot read, writes the rest, and fails', async () => {
@@ -121,7 +121,8 @@ it('names each value that it cannot read, writes the rest, and fails', async () 
     'gadgets/shop/a is left out: the type v1 Gadget is unknown',
     'namespaces/shop is being deleted at this revision, so some of its objects may be gone',
     'secrets/shop/db is left out, because it is encrypted: the configuration lacks the aescbc key one',
-    'Error: the manifests are incomplete',
+    'the manifests are incomplete: 6 faults are named above',
+    'Error: not everything was written',
     '',
   ]);
   expect(paths).toEqual([
@@ -129,7 +130,7 @@ it('names each value that it cannot read, writes the rest, and fails', async () 
     '3-namespaces/shop/2-configmaps/newer.yaml',
   ]);
   expect(Object.keys(files[paths[1] ?? ''])).toEqual(['apiVersion', 'kind', 'metadata']);
-  expect(exitCode).toBe(1);
+  expect(exitCode).toBe(7);
 });
 
 it('writes Secrets only if asked, and for their owner alone', async () => {
@@ -139,10 +140,12 @@ it('writes Secrets only if asked, and for their owner alone', async () => {
     encrypted(stored('Secret', 'shop/db', { data: { a: 'YQ==' } })),
   );
   const path = '3-namespaces/shop/2-secrets/db.yaml';
-  const hidden = await manifests();
-  expect(hidden.stdout).toContain('left out, because --show-secrets is not given: 1 secrets\n');
+  const hidden = await manifests('--omit-secrets');
+  expect(hidden.stdout).toContain('left out, because of --omit-secrets: 1 secrets\n');
   expect(hidden.paths).not.toContain(path);
-  expect(await manifests('--kind=secret')).toMatchObject({ exitCode: 1, exists: false });
+  expect(await manifests('--kind=secret')).toMatchObject({ exitCode: 7, exists: false });
+  const nothing = await manifests('--kind=secret', '--omit-secrets');
+  expect(nothing).toMatchObject({ exitCode: 1, exists: false });
   const shown = await manifests('--show-secrets', await configFlag(root));
   expect(shown.files[path].data).toEqual({ a: 'YQ==' });
   expect((await stat(join(shown.directory, path))).mode & 0o777).toBe(0o600);

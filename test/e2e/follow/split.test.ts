@@ -108,9 +108,15 @@ describe.each(SOURCES)('a cluster that follows %s', (kind) => {
     expect(seen.at(-1)).toBe(`${header?.revision}:/pods/new=1`);
 
     const asked = await command(follower.endpoint, 'delete-moved');
-    expect(asked.stdout).toMatch(/still has 1201 keys[\s\S]*Nothing was changed/);
+    expect(asked).toMatchObject({
+      exitCode: 1,
+      stdout: expect.stringContaining('still has 1201 keys'),
+      stderr: expect.stringContaining('nothing was changed'),
+    });
+    expect((await command(follower.endpoint, 'delete-moved', '--dry-run')).exitCode).toBe(0);
     const deleted = await command(follower.endpoint, 'delete-moved', '--yes');
     expect(deleted.stdout).toContain('Deleted 1201 keys');
+    expect((await command(follower.endpoint, 'delete-moved')).exitCode).toBe(0);
     expect((await source.kv.range(ALL)).kvs.map(({ key }) => `${key}`)).toEqual(['/nodes/a']);
 
     await follower.restart();

@@ -49,7 +49,7 @@ export interface Plan {
    * Set if the steps cannot reach the goal of the command, and says why. The command then carries
    * them out all the same, and fails afterwards with this message.
    */
-  readonly shortfall?: string | undefined;
+  readonly unreachable?: string | undefined;
 }
 
 /**
@@ -92,31 +92,34 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
   /**
    * Prints a plan and, if the user agrees, carries it out. With JSON output there is no question,
    * so only `--yes` carries it out.
+   * @throws CommandFailure if there are steps, and neither agreement nor `--dry-run`
    */
   protected async offer(plan: Plan, session: Session): Promise<void> {
-    const { state, steps, text = '', shortfall } = plan;
+    const { state, steps, text = '', unreachable } = plan;
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const isDryRun = this.parsedArguments.flags['dry-run'] === true;
     const isWanted = !isDryRun && this.parsedArguments.flags.yes === true;
     const asked = { ...planJson(state, steps), ...plan.json };
-    if (asJson) {
-      const outcome = isWanted ? await this.#run(plan, session, true) : undefined;
-      await this.write(`${JSON.stringify({ plan: asked, result: outcome?.json })}\n`);
-      if (outcome?.failure !== undefined) throw outcome.failure;
-      return;
-    }
-    await this.write(`${membersText(state)}${text}`);
-    if (steps.length === 0) {
-      await this.write(leftOutText(state, steps));
-      if (isWanted && shortfall !== undefined) throw new CommandFailure(ExitCode.Error, shortfall);
+    if (asJson && isWanted) {
+      const { json, failure } = await this.#run(plan, session, true);
+      await this.write(`${JSON.stringify({ plan: asked, result: json })}\n`);
+      if (failure !== undefined) throw failure;
       return;
     }
     const list = steps.map((step, at) => `  ${at + 1}. ${stepText(step)}\n`).join('');
-    await this.write(`\nPlan:\n${list}${leftOutText(state, steps)}`);
-    if (isDryRun) return;
-    if (!isWanted && !(await agrees(this.terminal, 'Carry out this plan?'))) {
-      await this.write('Nothing was changed. --yes carries out the plan.\n');
+    await this.write(
+      asJson
+        ? `${JSON.stringify({ plan: asked })}\n`
+        : `${membersText(state)}${text}${list && `\nPlan:\n${list}`}${leftOutText(state, steps)}`,
+    );
+    if (isDryRun || steps.length === 0) {
+      if (unreachable !== undefined) throw new CommandFailure(ExitCode.Error, unreachable);
       return;
+    }
+    if (!isWanted && (asJson || !(await agrees(this.terminal, 'Carry out this plan?')))) {
+      // A script must not take a printed plan for work that was done.
+      const hint = '--yes carries out the plan, and --dry-run only prints it';
+      throw new CommandFailure(ExitCode.Error, 'nothing was changed', { hint });
     }
     const { failure, freed } = await this.#run(plan, session, false);
     if (failure !== undefined) throw failure;
@@ -128,7 +131,7 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
    * first.
    */
   async #run(
-    { state: { leader }, members, steps, shortfall }: Plan,
+    { state: { leader }, members, steps, unreachable }: Plan,
     session: Session,
     isSilent: boolean,
   ): Promise<{ readonly json: object; readonly failure?: CommandFailure; readonly freed: number }> {
@@ -151,7 +154,7 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
         if (!isSilent) await this.write(`${label(results.length)} ${resultText(result)}\n`);
         results.push(result);
       }
-      reason = shortfall;
+      reason = unreachable;
       if (reason !== undefined) failure = new CommandFailure(ExitCode.Error, reason);
     } catch (error) {
       reason = stopReason(error);

@@ -1,0 +1,12 @@
+import { badArguments } from '../../exit.js';
+import type { ProgramName } from '../../frame/catalog/programs.js';
+
+/**
+ * Refuses arguments of a command that takes none. etcdctl ignores them, so that `endpoint health HOST`
+ * answers for the default endpoint. Under that name, this stays.
+ * @throws CommandFailure
+ */
+export function refuseStrayArguments(positionals: readonly string[], program: ProgramName): void {
+  if (program !== 'etcdkit' || positionals.length === 0) return;
+  throw badArguments('this command takes no arguments', { hint: '--endpoints names the members' });
+}
