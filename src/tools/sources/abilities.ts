@@ -119,6 +119,8 @@ export interface JoinedSource extends ExtensibleSource {
    * the shortfalls too.
    */
   obstacles(): Shortfall[];
+  /** Those of its shortfalls that doubt only whether one place continues the history of another. */
+  joinDoubts(): Shortfall[];
   /** Returns the restores that the reads so far have passed, oldest first. */
   restores(): readonly Restore[];
   /** Opens the backups, and returns their timeline; undefined if none of them fit the history. */

@@ -100,6 +100,10 @@ export class JoinedHistory implements JoinedSource {
     return this.#lacksSomething ? [...found, ...obstacles] : found;
   }
 
+  joinDoubts(): Shortfall[] {
+    return this.#known.doubts;
+  }
+
   obstacles(): Shortfall[] {
     return this.#known.obstacles;
   }
