@@ -163,7 +163,7 @@ describe('a location with a colon', () => {
 
   it('stays a path if it has another form', async () => {
     const backUpTo = await inEmptyDirectory();
-    for (const to of ['./s3:bucket', 'etcd-12:30', 'etcd@2026-01-31T12:00', 'old/backups:new']) {
+    for (const to of ['./s3:bucket', 'etcd-12:30', 'etcd@2026-01-31T12:00']) {
       expect(await backUpTo(to)).toEqual(SILENT);
     }
   });

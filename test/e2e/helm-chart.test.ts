@@ -254,6 +254,7 @@ describe.skipIf(!hasKubernetes)('the Helm chart', () => {
     ['restore.from=/not/mounted,replicas=1', 'extraVolumeMounts'],
     ['removedMember=etcd-2', 'does not fit'],
     ['backup.to=/not/mounted', 'backup'],
+    ['backup.keep=1m:6', 'could mean months or minutes'],
     ['tls.secretname=typo', 'secretname'],
     ['extraArgs[0]=--force-new-cluster', 'extraArgs'],
   ])('refuses %s', async (setting, named) => {

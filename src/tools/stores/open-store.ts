@@ -52,7 +52,7 @@ const CLOUDS: readonly Cloud[] = [
  * @throws StoreLocationError or ToolError if the location is invalid
  * @throws StoreError if there are no credentials
  */
-export async function openStore(location: string, _unused?: unknown): Promise<BackupStore> {
+export async function openStore(location: string): Promise<BackupStore> {
   const cloud = cloudOf(location);
   if (cloud !== undefined) {
     const open = await cloud.load();

@@ -164,11 +164,11 @@ export async function followBackups(job: FollowJob): Promise<void> {
   if (!hasEnded && lost !== undefined)
     throw new StoreError(`${lost}: the store has not taken them ${late}`, undefined);
   if (filesFailure !== undefined) throw filesFailure;
-  requireNoShortfall([...shortfalls, ...follower.shortfalls]);
   if (!hasEnded && job.inclusion !== undefined && !areFilesCheckedAfterSignal) {
     const message = `the latest included files may not be stored: a request was still open ${late}`;
     throw new StoreError(message, undefined);
   }
+  requireNoShortfall([...shortfalls, ...follower.shortfalls]);
 }
 
 /** Returns a function that reports a warning, unless the same one was reported recently. */

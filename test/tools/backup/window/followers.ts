@@ -74,6 +74,8 @@ export class Followers {
     };
     const stop = async (): Promise<void> => {
       stopped.abort();
+      // A killed process does not catch up.
+      if (running.callsLeft <= 0) client.close();
       await ended;
       // The process would exit now, so a call that waits for a stalled store must never go on.
       running.callsLeft = 0;

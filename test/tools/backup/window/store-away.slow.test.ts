@@ -2,6 +2,7 @@ import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DAY, HOUR, MINUTE } from '../../../../src/base/period.js';
+import { shortfallsOf } from '../../../../src/base/shortfall.js';
 import { Client } from '../../../../src/client/client.js';
 import BackupRun from '../../../../src/commands/backup/run.js';
 import { startEtcd } from '../../../../src/testing.js';
@@ -81,6 +82,21 @@ describe.each(['down', 'stalled'] as const)('while the store is %s', (state) => 
     );
     expect(await stopping).toMatch(state === 'down' ? 'is down' : '25 s after the signal');
   });
+});
+
+it('a follower that cannot catch up after the signal names what it owes', async () => {
+  const { followers, running, put } = await scene();
+  followers.storeState = 'stalled';
+  for (let count = 0; count < 66; count++) await put(Buffer.alloc(1024 * 1024));
+  await until('the queue is full', () => followers.problems.some((at) => at.includes('wait for')));
+  const last = await put();
+  const stopping = running.stop().catch(shortfallsOf);
+  await followers.pass(0);
+  followers.clock.advance(15_000);
+  followers.storeState = 'up';
+  expect(await stopping).toMatchObject([
+    { kind: 'not-written', text: expect.stringContaining(`had reached revision ${last}`) },
+  ]);
 });
 
 it('only 64 MiB wait for the store, and the times of later changes are refused', async () => {

@@ -133,9 +133,9 @@ describe('a checkpoint', () => {
     }
     await to.change('mirror');
     await makeMirror(from, to, ...ONCE);
-    for (const flag of ['--prefix=b/', '--dest-prefix=b/', '--with-leases']) {
+    for (const flag of ['--prefix=b/', '--dest-prefix=b/', '--with-leases=false']) {
       expect(await makeMirror(from, to, ...ONCE, flag)).toEqual(
-        failure('belongs to a mirror from the prefix "a/" to "a/", without leases'),
+        failure('belongs to a mirror from the prefix "a/" to "a/", with leases'),
       );
     }
     expect(await makeMirror(from, to, '--once', '--dest-prefix=b/', '--checkpoint=b/1')).toEqual(

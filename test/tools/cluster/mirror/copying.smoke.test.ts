@@ -35,7 +35,7 @@ describe('a mirror with a checkpoint', () => {
     expect(await to.contents('')).toEqual(['a/2=y', 'a/3=3', expect.stringContaining(':8,')]);
   });
 
-  it('compares after a compaction, and deletes extra keys only when asked', async () => {
+  it('compares after a compaction, and deletes the keys of others only when asked', async () => {
     const [from, to] = [await server(), await server()];
     const flags = [...ONCE, '--dest-prefix=m'];
     await from.change('a/1=1', 'a/2=2', 'a/3=3');
@@ -43,8 +43,9 @@ describe('a mirror with a checkpoint', () => {
     await makeMirror(from, to, ...flags);
     await from.change('a/2=x', 'a/4=4', 'a/1');
     await from.compact();
+    await to.change('m5=own');
     const { stdout, stderr } = await makeMirror(from, to, ...flags);
-    expect(stdout).toContain('2 written, 0 deleted');
+    expect(stdout).toContain('2 written, 1 deleted');
     expect(stderr).toMatch(/has compacted.*\nkeys that only the destination has: 1/);
     expect((await makeMirror(from, to, ...flags, '--delete-extra')).stdout).toContain('1 deleted');
     const checkpoint = expect.stringMatching(/^mirror=/);
@@ -150,10 +151,9 @@ compared with revision 5 of the source: 1 equal, 1 missing, 1 extra, 2 different
       stderr: '',
       exitCode: 1,
     });
-    const { stdout, stderr } = await makeMirror(from, to, '--verify', '-w=json');
+    const { stdout } = await makeMirror(from, to, '--verify', '--with-leases=false', '-w=json');
     expect(stdout).toContain('{"kind":"value","key":"YS8y"}\n');
     expect(stdout).toContain('"equal":2,"missing":1,"extra":1,"value":1,"lease":0}}');
-    expect(stderr).toContain('lease was not compared: 1');
     expect(await to.revision()).toBe(5);
     const repaired = await makeMirror(
       from,

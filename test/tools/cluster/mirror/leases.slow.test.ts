@@ -10,11 +10,11 @@ async function leasesOf({ client }: Server): Promise<bigint[]> {
   return (await client.lease.list()).leases.map(({ ID }) => ID).sort();
 }
 
-it('leaves leases out by default, and says so', async () => {
+it('leaves leases out if it is told to', async () => {
   const [from, to] = [await server(), await server()];
   await from.client.lease.grant({ ID: 7n, TTL: 3600 });
   await from.change('a/1=1@7');
-  expect((await makeMirror(from, to, '--once')).stderr).toContain('(see --with-leases)');
+  expect((await makeMirror(from, to, '--once', '--with-leases=false')).exitCode).toBe(0);
   expect([await to.contents(), await leasesOf(to)]).toEqual([['a/1=1'], []]);
 });
 
