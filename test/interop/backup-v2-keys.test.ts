@@ -14,18 +14,20 @@ describeReleases('keys of the v2 API', [5, 4], (release) => {
     onTestFinished(() => etcd.stop());
     const store = await tempDir();
     const argv = [`--endpoints=${etcd.endpoint}`, PATIENT_COMMAND];
-    const backUp = async (to = store) =>
-      (await runCommand(BackupRun, [...argv, `--to=${to}`])).stderr;
+    const backUp = (to = store, ...flags: string[]) =>
+      runCommand(BackupRun, [...argv, `--to=${to}`, ...flags]);
     const url = `http://${etcd.endpoint}/v2/keys/service/a%20b/config`;
     await fetch(url, { method: 'PUT', body: new URLSearchParams({ value: 'precious' }) });
-    const warning = await backUp();
+    const [stored, piped] = [await backUp(), await backUp('-')];
+    expect([stored.exitCode, piped.exitCode]).toEqual([7, 7]);
+    expect(await backUp(store, '--without-v2-keys')).toMatchObject({ exitCode: 0, stderr: '' });
     const checked = await runCommand(BackupVerify, [store]);
-    for (const text of [warning, await backUp('-'), checked.stderr, (await restored(store)).stderr])
-      expect(text).toContain('Warning: the cluster has keys of the v2 API');
-    const advised = /"ENDPOINT(.*)"/.exec(warning)?.[1];
+    for (const { stderr } of [stored, piped, checked, await restored(store)])
+      expect(stderr).toContain('the cluster has keys of the v2 API');
+    const advised = /"ENDPOINT(.*)"/.exec(stored.stderr)?.[1];
     expect(await (await fetch(`http://${etcd.endpoint}${advised}`)).text()).toContain('precious');
     // The directories of the key stay.
     await fetch(url, { method: 'DELETE' });
-    expect(await backUp()).toBe('');
+    expect(await backUp()).toMatchObject({ exitCode: 0, stderr: '' });
   });
 });

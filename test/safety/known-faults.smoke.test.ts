@@ -18,6 +18,7 @@ import { windowProblems } from '../../src/tools/backup/window.js';
 import { chooseMember } from '../../src/tools/files/snapshots/snapshot-source.js';
 import { makeBackup, verifyBackup } from '../../src/tools.js';
 import { jsonLines } from '../commands/timelines/site.js';
+import { runLine } from '../support/run-command.js';
 import { startMember } from '../support/start-member.js';
 import { stopCommands } from '../support/stop-commands.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -159,12 +160,19 @@ describe('a member whose database does not match its WAL', () => {
     expect((await manifestsIn(store)).map(({ timeline }) => timeline)).toEqual([1, 1, 1]);
   });
 
-  it('fails a backup to standard output, but only warns in snapshot save', async () => {
-    const { root, setDamaged, at } = await site();
+  it('fails a backup to standard output, and snapshot save unless it is that of etcdctl', async () => {
+    const { root, endpoint, setDamaged, at } = await site();
     expect((await at(`snapshot save ${root}/db`)).stderr).not.toContain('Warning');
     await setDamaged(true);
     const stderr = expect.stringMatching(MISMATCH);
-    expect(await at(`snapshot save ${root}/db`)).toMatchObject({ exitCode: 0, stderr });
+    expect(await at(`snapshot save ${root}/db`)).toMatchObject({ exitCode: 1, stderr });
+    const etcdctl = await runLine('etcdctl', [
+      'snapshot',
+      'save',
+      `${root}/db`,
+      `--endpoints=${endpoint}`,
+    ]);
+    expect([etcdctl.exitCode, String(etcdctl.stderr)]).toEqual([0, stderr]);
     const piped = await at('backup run --to=-');
     expect(piped).toMatchObject({ exitCode: 1, stderr });
     expect(piped.stdout).not.toBe('');
