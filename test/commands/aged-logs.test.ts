@@ -199,7 +199,7 @@ describe.each(sampled(CASES, 5))('the log of %s (%s)', (server, shape) => {
     const anonymous = record.changes.map((change) => ({ ...change, user: '' }));
     const allowed = [...textsOf(inLog), ...(shape === 'cluster' ? textsOf(anonymous) : [])];
     expect(allowed).toEqual(expect.arrayContaining(logged.texts));
-    expect(logged.exitCode).toBe(shape === 'cluster' ? 7 : 0);
+    expect(logged.exitCode, logged.stderr).toBe(shape === 'cluster' ? 7 : 0);
   });
 
   it('has the times of its changes only if etcdkit has written it', async () => {

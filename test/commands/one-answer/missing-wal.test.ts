@@ -134,7 +134,7 @@ describe.each([
     const { path, wal } = await splitMember();
     const { run, value } = await target();
     const refused = await run(`${line} --from=${path}`);
-    expect([refused.exitCode, await value(key)]).toEqual([1, undefined]);
+    expect([refused.exitCode, await value(key)]).toEqual([7, undefined]);
     expect(refused.stderr.split(NO_WAL)).toHaveLength(2);
     await run(`${line} --from=${path} --wal-dir=${wal}`);
     expect(await value(key)).toBe('second');
@@ -190,7 +190,7 @@ describe('a time in a database that may be out of date', () => {
     const line = lineOf(words);
     const { run, value } = await target();
     const refused = await run(line);
-    expect([refused.exitCode, await value(key)], refused.stderr).toEqual([1, undefined]);
+    expect([refused.exitCode, await value(key)], refused.stderr).toEqual([7, undefined]);
     expect(refused.stderr).toContain('--rev 4, without a time');
     await run(`${line} --wal-dir=${wal}`);
     expect(await value(key)).toBe('third');
@@ -220,7 +220,7 @@ it('an estimated time is refused if it may lie past the last change, and taken o
   const { run, value } = await target();
   for (const flags of [`--time=${at(35)}`, `--since=${at(17)} --until=${at(35)}`]) {
     const { stderr, exitCode } = await run(`undelete /mode ${flags} --from=${path}`);
-    expect([stderr, exitCode]).toEqual([expect.stringContaining('nothing was written'), 1]);
+    expect([stderr, exitCode]).toEqual([expect.stringContaining('nothing was written'), 7]);
   }
   await run(`undelete /mode --time=${at(17)} --from=${path}`);
   expect(await value('/mode')).toBe('first');
@@ -278,11 +278,11 @@ describe('a running member whose database is no longer written', () => {
     );
     const { run, value } = await target();
     const stderr = expect.stringContaining('damaged or incomplete');
-    expect(await run(`cp /mode /copy --from=${path}`)).toMatchObject({ stderr, exitCode: 1 });
+    expect(await run(`cp /mode /copy --from=${path}`)).toMatchObject({ stderr, exitCode: 7 });
     expect(await value('/copy')).toBeUndefined();
   });
 
-  it('is no doubt if it is only idle, wherever its WAL is', async () => {
+  it('is no doubt if its WAL shows that it is only idle', async () => {
     for (const flags of [[], [`--wal-dir=${await tempDir()}`]]) {
       const path = await tempDir();
       const earlier = await startMember(path, flags);
@@ -290,8 +290,8 @@ describe('a running member whose database is no longer written', () => {
       await earlier.stop();
       await startMember(path, [...flags, '--backend-batch-interval=1h']);
       await utimes(join(path, 'member', 'snap', 'db.lmdb'), 0, 0);
-      expect(await etcdkit(`get /mode --from=${path}`)).toMatchObject({ stderr: '' });
-      expect((await etcdkit('hashkv', path)).stderr).not.toContain('Warning');
+      expect(await etcdkit(`get /mode --from=${path}`, ...flags)).toMatchObject({ stderr: '' });
+      expect((await etcdkit('hashkv', path)).exitCode).toBe(flags.length === 0 ? 0 : 7);
     }
   });
 
@@ -379,7 +379,7 @@ describe.each<[string, (member: WrittenMember) => Promise<unknown>, string]>([
     );
     expect(restored).toMatchObject({ stderr, exitCode: 7 });
     const { run, value } = await target();
-    expect(await run(`undelete /mode ${from}`)).toMatchObject({ stderr, exitCode: 1 });
+    expect(await run(`undelete /mode ${from}`)).toMatchObject({ stderr, exitCode: 7 });
     expect(await value('/mode')).toBeUndefined();
   });
 });
@@ -481,12 +481,12 @@ describe('grep --history of a data directory', () => {
     'compact 6',
   ];
 
-  it('finds in a purged WAL what was compacted, and succeeds as it does without that', async () => {
+  it('finds in a purged WAL what was compacted, and says that the rest is lost', async () => {
     const { path } = await writeMember(LEAK, { logFrom: 12 });
     const found = await etcdkit(`grep --history leaked --from=${path}`);
-    expect([found.stdout, found.exitCode]).toEqual(['/key@4: leaked\n', 0]);
-    expect(found.stderr).toContain('Warning: the log begins after');
-    expect((await etcdkit(`grep --history absent --from=${path}`)).exitCode).toBe(1);
+    expect([found.stdout, found.exitCode]).toEqual(['/key@4: leaked\n', 7]);
+    expect(found.stderr).toContain('the log begins after');
+    expect((await etcdkit(`grep --history absent --from=${path}`)).exitCode).toBe(7);
   });
 
   it('names the command that finds the requests whose outcome is unknown', async () => {
@@ -515,7 +515,7 @@ describe('grep --history of a data directory', () => {
     expect(await etcdkit(`grep --history other --from=${path}`)).toEqual({
       stdout: '/key@5: other\n',
       stderr: expect.stringContaining('the WAL may have compacted changes, but is not read'),
-      exitCode: 0,
+      exitCode: 7,
     });
   });
 
@@ -525,8 +525,8 @@ describe('grep --history of a data directory', () => {
     const search = () => etcdkit(`grep --history other --from=${path}`);
     const expected = {
       stdout: '/key@5: other\n',
-      stderr: expect.stringMatching(/Warning: .*(wal|WAL)/),
-      exitCode: 0,
+      stderr: expect.stringMatching(/wal|WAL/),
+      exitCode: 7,
     };
     expect(await search()).toEqual(expected);
     await rm(log);
