@@ -74,7 +74,7 @@ describe('edit', () => {
     await change(other);
     const before = await contents();
     await rm(open);
-    expect(await editing).toMatchObject({ exitCode: 1, kept: 'mine\n' });
+    expect(await editing).toMatchObject({ exitCode: 7, kept: 'mine\n' });
     expect(await contents()).toEqual(before);
   });
 
@@ -98,10 +98,10 @@ describe('mv', () => {
   it.each([
     ['a/1 a/1', 'overlap'],
     ['a/ a/sub/ --prefix', 'overlap'],
-    ['a/1 a/ --prefix --overwrite', 'overlap'],
-    ['a/ b --prefix', 'only one prefix ends with "/", so a/x becomes bx'],
+    ['a/1 a/ --prefix --overwrite --force', 'overlap'],
+    ['a/ b --prefix', 'only one prefix ends with "/", so a/x would become bx'],
     ['a/1 a/2', 'another value or lease at a/2'],
-    ['a/ b/', '--prefix takes all keys'],
+    ['a b', '--prefix takes all keys'],
     ['a/ b/ --prefix', 'a/pod is a Kubernetes object'],
   ])('refuses %s', async (line, message) => {
     const { run, change, client, revision } = await cluster();

@@ -149,7 +149,8 @@ it('del prints a command that undoes the deletion without overwriting newer valu
   const [, line = ''] = /^To restore them: etcdkit (.*)\n$/.exec(stderr) ?? [];
   expect(line).toBe(`undelete u/ --endpoints=${etcd.endpoint} --rev ${(await revisionNow()) - 1}`);
   await run(['put', 'u/2', 'newer']);
-  expect(await run(line.split(' '))).toEqual({
+  expect((await run(line.split(' '))).exitCode).toBe(7);
+  expect(await run([...line.split(' '), '--keep-existing'])).toEqual({
     stdout: '3 keys restored\nkept because changed since: 1 key (see --overwrite)\n',
     stderr: '! "u/2" has another value or lease, and stays as it is\n',
     exitCode: 0,
@@ -157,6 +158,9 @@ it('del prints a command that undoes the deletion without overwriting newer valu
   const values = await run(['get', '--prefix', 'u/', '--print-value-only']);
   expect(values.stdout).toBe("\u0001\n1\nnewer\nit's\n");
   expect((await run(['del', 'u/1'], { errorIsTerminal: true })).stderr).toBe('');
+  const unslashed = await run(['del', '--prefix', 'u/i'], { errorIsTerminal: true });
+  const undo = /etcdkit (.*)/.exec(unslashed.stderr)?.[1] ?? '';
+  expect((await run(undo.split(' '))).stdout).toBe('1 key restored\n');
 });
 
 it('del --save-to writes what it deletes, and import brings it back', async () => {

@@ -156,7 +156,10 @@ function newReport(isDryRun: boolean, options: ApplyOptions): WriteReport {
 /** Finds the outcomes of a plan by reads alone, and tells no listener of them. */
 async function rehearse(plan: WritePlan, options: ApplyOptions): Promise<WriteReport> {
   const silent = { onOutcomes: undefined, beforeObjects: undefined, afterObjects: undefined };
-  const writer = new Writer(plan, { ...options, ...silent }, () => {}, newReport(true, options));
+  // Without `cluster`, changes of Kubernetes objects get no checks. Those find nothing that stops
+  // a plan, and may ask an API server.
+  const reading = { ...options, ...silent, cluster: undefined };
+  const writer = new Writer(plan, reading, () => {}, newReport(true, options));
   writer.isRehearsal = true;
   await writer.run();
   return writer.report;

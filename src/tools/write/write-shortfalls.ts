@@ -1,7 +1,9 @@
 import { counted } from '../../base/counted.js';
 import type { Shortfall, ShortfallKind } from '../../base/shortfall.js';
 import { shownKey } from '../../base/shown-key.js';
-import { type CheckedSource, Completeness } from '../sources/completeness.js';
+import { isJoined } from '../sources/abilities.js';
+import { Completeness } from '../sources/completeness.js';
+import type { KeySource } from '../sources/source.js';
 import type { KeyResult, WriteReport } from './write-report.js';
 
 /*
@@ -41,14 +43,21 @@ const INCOMPLETE: readonly ShortfallKind[] = [
 const CONFLICTS: readonly KeyResult[] = ['kept', 'newer', 'held', 'changed-again'];
 
 /**
- * Returns the reasons for which the keys that were read from a source may be wrong or too few. Two
- * kinds are no such reason. The states that are read past an unusable backup are right, and its
- * revisions show as a gap. And `requireLastChanges` has refused a database that may be out of
- * date, unless the user has named a revision that it has.
+ * Returns the reasons for which the keys that were read from a source may be wrong or too few. These
+ * are no such reason:
+ * - An unusable backup. The states that are read past it are right, and its revisions show as a gap.
+ * - A database that may be out of date. `requireLastChanges` has refused it, unless the user has
+ *   named a revision that it has.
+ * - That nothing proves a backup to be continued by the later history. That is usual after a
+ *   compaction, and the keys are those of the backup all the same.
  */
-export async function sourceShortfalls(source: CheckedSource): Promise<Shortfall[]> {
+export async function sourceShortfalls(source: KeySource): Promise<Shortfall[]> {
   const { shortfalls } = await Completeness.of(source);
-  return shortfalls.filter(({ kind }) => kind !== 'unusable-backup' && kind !== 'stale-database');
+  const doubts = isJoined(source) ? source.joinDoubts().map(({ text }) => text) : [];
+  return shortfalls.filter(
+    ({ kind, text }) =>
+      kind !== 'unusable-backup' && kind !== 'stale-database' && !doubts.includes(text),
+  );
 }
 
 /**

@@ -129,8 +129,10 @@ it.each([
 
 it('import names spaces that it cannot take for layout', async () => {
   expect((await load('key   value\na     green\n')).stderr).toContain('separated only by spaces');
-  expect((await load('key,value\na  , green \n')).stderr).toContain('spaces around a key are');
-  expect(await texts()).toEqual({ 'a  ': ' green ' });
+  expect((await load('key,value\na  , green \n')).stderr).toContain('begins or ends with a space');
+  expect(await texts()).toEqual({});
+  await load('key,value\na, green \n');
+  expect(await texts()).toEqual({ a: ' green ' });
 });
 
 describe('input as people write it', () => {
@@ -156,19 +158,34 @@ describe('input as people write it', () => {
     expect(Object.entries(await texts()).sort()).toEqual(Object.entries(expected).sort());
   });
 
+  it.each([
+    ['', 'the input is empty'],
+    ['key,value\n', 'the input has no keys'],
+    ['# nothing\n', 'the input has no keys'],
+    ['{}', 'the input has no keys'],
+    ['key: a\nvalue: v\nport: 80\nhost: h\n', 'a map whose names include "key" and port, host'],
+    ["key,value\n/a,'5 minutes'\n", 'line 2: only double quotes'],
+    ['---\nkey: /a\nvalue: hel', 'line 3: the file may be cut off'],
+  ])('%j is refused', async (file, reason) => {
+    expect(await load(file)).toMatchObject({
+      stderr: expect.stringContaining(reason),
+      exitCode: 3,
+    });
+    expect(await texts()).toEqual({});
+  });
+
   it.each<[string, string, Record<string, string>]>([
-    ['', 'the input is empty', {}],
-    ['key,value\n', 'the input has no keys', {}],
-    ['# nothing\n', 'the input has no keys', {}],
-    ['{}', 'the input has no keys', {}],
-    ['key: a\nvalue: v\nport: 80\nhost: h\n', 'not imported: port, host', { a: 'v' }],
-    ["key,value\n/a,'5 minutes'\n", 'line 2: single quotes are stored', { '/a': "'5 minutes'" }],
+    [
+      '- {key: a, value: v, ttl: 1}\n- {key: b, value: w}\n',
+      'not imported: ttl',
+      { a: 'v', b: 'w' },
+    ],
+    ["key,value\n/a,''5 minutes'\n", 'line 2: the apostrophe', { '/a': "'5 minutes'" }],
     [
       "key,value\n/a,'007\n/b,''7\n",
       'line 2 and 1 more place: the apostrophe',
       { '/a': '007', '/b': "'7" },
     ],
-    ['---\nkey: /a\nvalue: hel', 'line 3: it has no line break', { '/a': 'hel' }],
   ])('%j causes a warning', async (file, warning, expected) => {
     expect(await load(file)).toMatchObject({
       stderr: expect.stringContaining(warning),
@@ -342,9 +359,10 @@ describe('a key that exists', () => {
 
   it('is deleted only by a difference that names its revision and its value', async () => {
     const before = await stored();
-    const removal = (value: string) =>
-      lines([{ kind: 'removed', key: '/db', before: { ...before, value } }]);
-    expect((await load(removal('staging'))).stderr).toContain('some may be missing');
+    const removal = (value: string, end: object[] = [{ summary: {} }]) =>
+      lines([{ kind: 'removed', key: '/db', before: { ...before, value } }, ...end]);
+    expect((await load(removal('production', []))).stderr).toContain('some may be missing');
+    expect((await load(removal('staging'))).exitCode).toBe(7);
     expect(await texts()).toEqual({ '/db': 'production' });
     await load(removal('production'));
     expect(await texts()).toEqual({});

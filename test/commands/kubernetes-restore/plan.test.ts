@@ -149,7 +149,8 @@ describe('an incomplete restore', () => {
     const scene = await deleted({ ...WEB, 'secrets/shop/a': {} });
     const metadata = { uid: 'new' };
     await scene.put({ 'namespaces/shop': { metadata }, 'deployments/shop/web': { metadata } });
-    const { stdout, ...outcome } = await scene.undelete('--namespace=shop');
+    expect(await scene.undelete('--namespace=shop')).toMatchObject({ exitCode: 7, written: [] });
+    const { stdout, ...outcome } = await scene.undelete('--namespace=shop', '--keep-existing');
     expect(outcome).toMatchObject({ exitCode: 7, written: ['secrets/shop/a'] });
     expect(stdout).toContain('deployments shop/web, namespaces shop: it exists again');
     expect(stdout).toContain('pods shop/web-1-a: it needs deployments shop/web');
@@ -188,7 +189,7 @@ describe('an incomplete restore', () => {
     expect(outcome).toMatchObject({
       exitCode: 7,
       written: ['namespaces/shop', 'secrets/shop/fine'],
-      stderr: expect.stringContaining('the restore is incomplete'),
+      stderr: expect.stringContaining('not everything was written'),
     });
   });
 
@@ -298,9 +299,11 @@ describe('encrypted Secrets', () => {
     await scene.put({ [owner]: {}, [PATH]: encrypted(PATH, { owners: [owner] }) });
     await scene.delete(owner, PATH);
     expect(await scene.undelete('--name=web')).toMatchObject({
-      written: [owner],
+      exitCode: 7,
+      written: [],
       stderr: expect.stringContaining('--encryption-provider-config shows their owners'),
     });
+    expect((await scene.undelete('--name=web', '--allow-incomplete')).written).toEqual([owner]);
     const outcome = await scene.undelete('--name=web', await configuration('aescbc'));
     expect(outcome.written).toEqual([PATH]);
   });

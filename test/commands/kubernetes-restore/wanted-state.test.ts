@@ -141,7 +141,9 @@ describe('an object that has changed', () => {
     const revision = await scene.put({ 'secrets/shop/a': { data: { a: 'YQ==' } }, [MAP]: {} });
     await scene.put({ 'secrets/shop/a': { data: { a: 'Yg==' } } });
     await scene.delete(MAP);
-    const { stdout, exitCode } = await scene.undelete('-n=shop', `--rev=${revision}`, '-w=json');
+    const line = ['-n=shop', `--rev=${revision}`, '-w=json'];
+    expect(await scene.undelete(...line)).toMatchObject({ exitCode: 7, written: [] });
+    const { stdout, exitCode } = await scene.undelete(...line, '--keep-existing');
     expect([exitCode, JSON.parse(stdout)]).toMatchObject([
       0,
       { restored: 1, changed: [{ name: 'a' }] },
@@ -159,7 +161,9 @@ describe('a latest backup from after the loss', () => {
     if (compacts) await scene.compact();
     await scene.backUp();
     const from = `--from=${await scene.backUp()}`;
-    expect(await scene.undelete('-n=shop', from)).toMatchObject({ exitCode: 7, written: [MAP] });
+    expect(await scene.undelete('-n=shop', from)).toMatchObject({ exitCode: 7, written: [] });
+    const kept = await scene.undelete('-n=shop', from, '--keep-existing');
+    expect(kept).toMatchObject({ exitCode: 0, written: [MAP] });
     for (const written of [['namespaces/shop'], []]) {
       expect(await scene.undelete('-n=shop', from, '--overwrite')).toMatchObject({
         exitCode: 0,

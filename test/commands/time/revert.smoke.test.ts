@@ -43,7 +43,8 @@ describe('revert of keys', () => {
       exitCode: 7,
       stderr: expect.stringContaining('! "a/1" was changed again at revision 9'),
     });
-    expect(JSON.parse(result.stdout)).toMatchObject({ complete: false, written: 1, conflicts: 1 });
+    expect(JSON.parse(result.stdout)).toMatchObject({ complete: false, written: 0, conflicts: 1 });
+    await output(run('revert --rev=5,7 --yes --keep-existing'));
     expect(await contents()).toEqual(['a/1=later']);
     await output(run('revert --rev=5 --overwrite --yes'));
     expect(await contents()).toEqual(['a/1=old']);
@@ -58,7 +59,7 @@ describe('revert of keys', () => {
     }
     const options = { typed: answer(), errorIsTerminal: true };
     const result = await run('revert --rev=5..7 --overwrite', options);
-    expect(await contents()).toEqual(['a/1=meanwhile', 'a/2=meanwhile']);
+    expect(await contents()).toEqual(['a/1=meanwhile', 'a/2=meanwhile', 'a/3=bad']);
     expect(result).toMatchObject({
       exitCode: 7,
       stderr: expect.stringContaining('! "a/2" was changed again at revision 11'),
@@ -143,7 +144,7 @@ describe('Kubernetes objects', () => {
     );
     expect(await run('get -l=app=web')).toMatchObject({ exitCode: 7, stderr });
     expect(await run(`revert -l=app=web --rev=${revision} --yes`)).toMatchObject({
-      exitCode: 1,
+      exitCode: 7,
       stderr,
     });
   });

@@ -130,8 +130,7 @@ describe('undelete from a store', () => {
     await site.backUp();
     await site.member.del('/k');
     await damageBackup(site, scene.at);
-    const { stderr } = await site.succeed(undelete);
-    expect(stderr).toMatch(/Warning: .*is damaged/);
+    await site.succeed(undelete);
     expect(await site.keys()).toEqual({ '/k': 'good', '/other': 'x' });
   });
 

@@ -272,8 +272,7 @@ describeReleases('the commands that write keys', ['main'], (release) => {
   it('write nothing from a history with a gap, unless the gap is named or accepted', async () => {
     const cluster = await startRealEtcd({ release });
     onTestFinished(() => cluster.stop());
-    // A key that has stayed shows that the snapshot is of this history.
-    change(cluster, '/stays=1', '/gap/a=1', '/gap/b=1');
+    change(cluster, '/gap/a=1', '/gap/b=1');
     const file = join(await tempDir(), 'snapshot.db');
     cluster.ctl(['snapshot', 'save', file]);
     const first = change(cluster, '/gap/a=2');

@@ -36,6 +36,7 @@ it('leaves alone what is written after the plan, and names what is changed after
   await change('a/1=newer');
   const told: string[] = [];
   await apply({
+    keepsExisting: true,
     async onOutcomes(outcomes) {
       if (told.length === 0) await change('a/2', 'a/3=again');
       told.push(...outcomes.map(({ key, result }) => `${key} ${result}`));
@@ -79,8 +80,10 @@ it('imports all keys that fit a smaller request limit, and names the flag for th
     });
   expect((await load('--dry-run')).stderr).toContain('! "n/1" is too large for the server\n');
   const { stdout, stderr, exitCode } = await load();
-  expect([stdout, exitCode]).toEqual(['61 keys written\n', 1]);
-  expect(stderr).toMatch(/^! "n\/1" is too large for the server\nError: .*--max-request-bytes/s);
+  expect([stdout, exitCode]).toEqual(['61 keys written\n', 7]);
+  expect(stderr).toMatch(
+    /^! "n\/1" is too large for the server\n.*\nError: .*--max-request-bytes/s,
+  );
   expect(await client.list('n/')).toHaveLength(61);
 });
 
@@ -102,8 +105,8 @@ it('reports its progress, and sends few requests', async () => {
   const [txn, onProgress] = [vi.spyOn(client.kv, 'txn'), vi.fn()];
   await apply({ onProgress });
   expect(onProgress).toHaveBeenLastCalledWith({ step: 'writing', done: 4, total: 0, isLast: true });
-  // The permissions, the writes and the check.
-  expect(txn).toHaveBeenCalledTimes(3);
+  // The rehearsal, the permissions, the writes and the check.
+  expect(txn).toHaveBeenCalledTimes(4);
 });
 
 const LEASED: WritePlan = {

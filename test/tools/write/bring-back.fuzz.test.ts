@@ -170,6 +170,14 @@ async function withWriter<T>(client: Client, keys: readonly string[], work: Prom
   return { result: await result, written };
 }
 
+/** Returns the flags that accept the conflicts and lost leases that others leave undecided. */
+function accepting(flags: readonly string[]): string[] {
+  return [
+    ...(flags.includes('--overwrite') ? [] : ['--keep-existing']),
+    ...(flags.some((flag) => flag.endsWith('-leases')) ? [] : ['--skip-lost-leases']),
+  ];
+}
+
 async function check(random: Random, way: Way, from: Cluster, into: Cluster, file: string) {
   await from.live(25);
   await from.change(`${pick(random, KEYS.slice(0, 20))}=a`);
@@ -179,14 +187,17 @@ async function check(random: Random, way: Way, from: Cluster, into: Cluster, fil
   const flags = ['--overwrite', '--without-leases', ...(way.optionalFlags ?? [])]
     .filter(() => random.integer(2) === 0)
     .filter((flag, _, all) => flag !== '--with-leases' || !all.includes('--without-leases'));
-  const run: Run = (more) => command([...flags, ...more, PATIENT_COMMAND]);
+  const run: Run = (more) => command([...flags, ...accepting(flags), ...more, PATIENT_COMMAND]);
   const has = (flag: string): boolean => flags.includes(flag);
 
   const before = await stateOf(into.client);
   const leaseIds = async () => (await into.client.lease.list()).leases.map(({ ID }) => ID).sort();
   const leases = await leaseIds();
   const dry = await run(['--dry-run']);
-  expect(dry, `${flags}`).toMatchObject({ exitCode: 0 });
+  expect(dry.exitCode, `${flags} ${dry.stderr}`).toBe(/too large/.test(dry.stderr) ? 7 : 0);
+  const undecided = await command([...flags, '--dry-run', PATIENT_COMMAND]);
+  if (/nothing would be written/.test(undecided.stderr))
+    expect((await command([...flags, PATIENT_COMMAND])).exitCode).toBe(7);
   expect([await stateOf(into.client), await leaseIds()]).toEqual([before, leases]);
 
   const contested = random.integer(3) === 0 ? [0, 1, 2].map(() => pick(random, KEYS)) : [];
@@ -194,6 +205,14 @@ async function check(random: Random, way: Way, from: Cluster, into: Cluster, fil
   const after = await stateOf(into.client);
   const named = listed(result, '!');
   const story = `${flags.join(' ')}: ${JSON.stringify(result)}`;
+  // Even with --overwrite, a key that changes while the plan is rehearsed stops it.
+  if (contested.length > 0 && /nothing was written/.test(result.stderr)) {
+    expect(
+      changedKeys(before, after).filter((key) => !written.has(key)),
+      story,
+    ).toEqual([]);
+    return;
+  }
   let isMissing = false;
   for (const key of KEYS) {
     const [wanted, was, is] = [chosen.get(key), before.get(key), after.get(key)];
@@ -225,7 +244,7 @@ async function check(random: Random, way: Way, from: Cluster, into: Cluster, fil
     expect(isTooLarge || lacksLease || isKept, tell).toBe(true);
     isMissing ||= !lacksLease && !isKept;
   }
-  if (isMissing) expect(result.stderr, story).toMatch(/^Error: too large.*--max-request-bytes/ms);
+  if (isMissing) expect(result.stderr, story).toMatch(/^too large.*--max-request-bytes/ms);
   if (named.size === 0) expect(result.exitCode, story).toBe(0);
   if (contested.length > 0) return;
 
@@ -292,7 +311,7 @@ async function checkCopy(random: Random, cluster: Cluster, command: typeof Cp | 
   const after = await stateOf(client);
   const story = `${command.name} ${flags.join(' ')}: ${JSON.stringify(result)}`;
   if (isRefused) {
-    expect([result.exitCode, dry.exitCode, after], story).toEqual([1, 1, before]);
+    expect([result.exitCode, dry.exitCode, after], story).toEqual([7, 7, before]);
     return;
   }
   // What the other client wrote last is there under one of the two names.
@@ -308,7 +327,9 @@ async function checkCopy(random: Random, cluster: Cluster, command: typeof Cp | 
   for (const key of new Set([...wanted.keys(), ...after.keys()])) {
     if (contested.some((each) => key === each || key === copyOf(each))) continue;
     // A refusal because of the other client changes nothing.
-    const expected = result.exitCode === 1 ? content(before, key) : wanted.get(key);
+    const expected = /nothing was written/.test(result.stderr)
+      ? content(before, key)
+      : wanted.get(key);
     expect(content(after, key), `${key} ${story}`).toBe(expected);
   }
 }
@@ -347,7 +368,8 @@ async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
   );
   const patient = [cluster.flag, PATIENT_COMMAND, '--yes'];
   const chosen = `--rev=${from.revision + 1}..${to.revision}`;
-  const run: Run = (more) => runCommand(Revert, [...patient, PREFIX, chosen, ...flags, ...more]);
+  const run: Run = (more) =>
+    runCommand(Revert, [...patient, PREFIX, chosen, ...flags, ...accepting(flags), ...more]);
   const leases = (await client.lease.list()).leases.map(({ ID }) => ID);
   const dry = await run(['--dry-run']);
   expect(await stateOf(client)).toEqual(now.state);
@@ -357,6 +379,13 @@ async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
   const after = await stateOf(client);
   const story = `${chosen} ${flags.join(' ')}: ${JSON.stringify(result)}`;
   const named = listed(result, '!');
+  if (contested.length > 0 && /nothing was written/.test(result.stderr)) {
+    expect(
+      changedKeys(now.state, after).filter((key) => !written.has(key)),
+      story,
+    ).toEqual([]);
+    return;
+  }
   for (const key of KEYS) {
     const [was, is, tell] = [now.state.get(key), after.get(key), `${key} ${story}`];
     if (written.has(key) && (is?.value === written.get(key) || flags.includes('--overwrite')))
@@ -381,7 +410,7 @@ async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
     else expect(is, tell).toEqual(was);
     expect(named.has(key), tell).toBe(isLeft);
   }
-  expect(result.exitCode, story).toBe(touched.length === 0 ? 1 : named.size === 0 ? 0 : 7);
+  expect(result.exitCode, story).toBe(touched.length === 0 ? 1 : 0);
   if (contested.length > 0) return;
 
   const changed = changedKeys(now.state, after);

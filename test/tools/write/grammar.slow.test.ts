@@ -14,8 +14,8 @@ it.each([
   ['k=1 k=2', 'revert k', 1, 'k=2', /--yes/],
   ['k=1 k2=1', 'revert k --prefix -y', 0, 'k=1', /^$/],
   ['k2=1', 'revert k -y', 1, 'k2=1', /no change of k\n.*--prefix/],
-  ['k/1=1 k/2=1 k2=1', 'revert k -y', 0, 'k/1=1 k2=1', /as a prefix/],
-  ['k=1 k=2 k2=1', 'revert k --start-rev=3 -y', 0, 'k=1', /^Warning: .*"k2"; --exact.*\n$/],
+  ['k/1=1 k/2=1 k2=1', 'revert k -y', 1, 'k/1=1 k/2=1 k2=1', /--prefix/],
+  ['k=1 k=2 k2=1', 'revert k --start-rev=3 -y', 0, 'k=1 k2=1', /^$/],
   ['k=1 k=2 k2=1', 'revert k --prefix --start-rev=3 -y', 0, 'k=1', /^$/],
   ['k=1 k=2 k2=1', 'revert k --rev=3 -y', 0, 'k=1 k2=1', /^$/],
   ['k=1', 'revert k --prefix --exact -y', 128, 'k=1', /mutually exclusive/],
@@ -25,9 +25,10 @@ it.each([
   ['k=1 k k=2', 'undelete k --overwrite', 0, 'k=1', /^$/],
   ['k=1 k/1=1 k/1', 'undelete k', 1, 'k=1', /no deletion of k/],
   ['k/1=1 k/2=1 k/1 k/2', 'undelete k/', 0, 'k/2=1', /^$/],
-  ['k=1 k2=1 k k2', 'undelete k --rev=3', 0, 'k=1 k2=1', /"k2"; --exact/],
-  ['k=1 k', 'undelete k --rev=3', 0, '', /--rev 2 restores them/],
-  ['k/1=1 k/2=1 k/1', 'undelete k/ --rev=4', 0, 'k/2=1', /--rev 3 restores them/],
+  ['k=1 k2=1 k k2', 'undelete k --rev=3', 0, 'k=1', /^$/],
+  ['k=1 k', 'undelete k --rev=3', 1, '', /--rev 2 restores them/],
+  ['k/1=1 k/2=1 k/1', 'undelete k/ --rev=4', 1, 'k/2=1', /--rev 3 restores them/],
+  ['k/1=1 k/2=1 k/1 k/2', 'undelete k/ --rev=4', 0, 'k/2=1', /--rev 3 restores them/],
   ['k=1 k', 'undelete k --rev=2', 0, 'k=1', /^$/],
   ['a/k=1', 'mv a/k b/ -y', 0, 'b/k=1', /is b\/k/],
   ['a/=1', 'mv a/ b/', 0, 'b/=1', /^$/],
@@ -35,7 +36,8 @@ it.each([
   ['k=1', 'mv k j --from=some.db', 128, 'k=1', /needs an endpoint/],
   ['k=1', 'cp k', 128, 'k=1', /two keys/],
   ['k=1', 'cp k user:1', 0, 'k=1 user:1=1', /^$/],
-  ['k=1', 'cp k other:2379', 0, 'k=1 other:2379=1', /--to/],
+  ['k=1', 'cp k other:2379', 128, 'k=1', /--to/],
+  ['k=1', 'cp k other:2379 --force', 0, 'k=1 other:2379=1', /^$/],
   ['context:a=1', 'mv context:a context:b', 0, 'context:b=1', /^$/],
   ['k=1 k=2', 'cp k old --rev=2', 0, 'k=2 old=1', /^$/],
   ['k=1', 'del k -y', 0, '', /^$/],
@@ -84,6 +86,8 @@ it('finds a last change that is compacted, and names a gap', async () => {
   expect((await run('revert a/k -y')).stderr).toMatch(/after revision 7\n.*--from/);
   expect(await run(`revert a/k -y --from=${file}`)).toMatchObject({ exitCode: 0, stderr: '' });
   expect((await run(`revert a/j -y --from=${file}`)).stderr).toContain('gap at revisions 5 to 7');
+  expect(await contents()).toEqual(['a/j=3', 'a/k=1']);
+  await run(`revert a/j -y --from=${file} --rev=5..7`);
   expect(await contents()).toEqual(['a/j=1', 'a/k=1']);
 });
 
@@ -97,8 +101,8 @@ it("undelete finds the last deletion in a member's log", async () => {
   await client.kv.compact({ revision: 4 });
   await member.stop();
   const { run, contents } = await startSite();
-  for (const key of ['a/none', 'a/k'])
-    expect(await run(`undelete ${key} --from=${dataDir}`)).toMatchObject({ exitCode: 0 });
+  expect(await run(`undelete a/none --from=${dataDir}`)).toMatchObject({ exitCode: 1 });
+  expect(await run(`undelete a/k --from=${dataDir}`)).toMatchObject({ exitCode: 0 });
   expect(await contents('')).toEqual(['a/k=1']);
 });
 

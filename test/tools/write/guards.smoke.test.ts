@@ -33,10 +33,16 @@ describe('revert', () => {
     const { change, json, contents } = await startSite();
     await change(...words(history));
     const left = { not_written: words(outcome).map(() => ({ key: 'a/k', outcome })) };
-    expect(await json(`revert --dry-run --rev=${flags}`)).toMatchObject({ exitCode: 0, ...left });
+    const [before, exitCode] = [await contents(''), outcome ? 7 : 0];
+    expect(await json(`revert --dry-run --rev=${flags}`)).toMatchObject({ exitCode, ...left });
     const result = await json(`revert --yes --rev=${flags}`);
-    expect(result).toMatchObject({ exitCode: outcome ? 7 : 0, ...left });
+    expect(result).toMatchObject({ exitCode, ...left });
     expect(result.stderr.match(/^! /gm) ?? []).toHaveLength(left.not_written.length);
+    if (outcome) {
+      expect(await contents('')).toEqual(before);
+      const kept = await json(`revert --yes --keep-existing --rev=${flags}`);
+      expect(kept).toMatchObject({ exitCode: 0, ...left });
+    }
     expect(await contents('')).toEqual(words(after));
   });
 
@@ -243,9 +249,9 @@ describe('mv', () => {
   it.each([
     ['a/1=1 a/10=2', 'a/1 a/1x', 0, 'a/10=2 a/1x=1'],
     ['a/1=1 b/1=1', 'a/1 b/1', 0, 'b/1=1'],
-    ['a/1=1 b/1=1@7', 'a/1 b/1', 1, 'a/1=1 b/1=1@7'],
-    ['a/1=1@7 b/1=1', 'a/1 b/1 --without-leases', 1, 'a/1=1@7 b/1=1'],
-    ['a/1=1 a/2=2 b/2=x', 'a/ b/ --prefix', 1, 'a/1=1 a/2=2 b/2=x'],
+    ['a/1=1 b/1=1@7', 'a/1 b/1', 7, 'a/1=1 b/1=1@7'],
+    ['a/1=1@7 b/1=1', 'a/1 b/1 --without-leases', 7, 'a/1=1@7 b/1=1'],
+    ['a/1=1 a/2=2 b/2=x', 'a/ b/ --prefix', 7, 'a/1=1 a/2=2 b/2=x'],
     ['b/1=1', 'a/ b/ --prefix', 1, 'b/1=1'],
     ['a/1=1', 'a/1 a/1 --overwrite', 128, 'a/1=1'],
     ['a/b/1=1', 'a/b/ a/ --prefix', 128, 'a/b/1=1'],
@@ -319,7 +325,7 @@ describe('import', () => {
     const [from, to] = [await startSite(), await startSite()];
     await from.change('a/j=1', 'a/k=1', 'a/j', 'a/k=2');
     await to.change(...words(history));
-    await to.run('import -', { stdin: (await from.run('diff 3 -w=jsonl')).stdout });
+    await to.run('import - --keep-existing', { stdin: (await from.run('diff 3 -w=jsonl')).stdout });
     expect(await to.contents()).toEqual(words(after));
   });
 
@@ -335,18 +341,18 @@ describe('import', () => {
 
 it.each([
   ['a/k=1 a/k=2', 'a/k=1', '', 'a/k=2', 0],
-  ['a/k=1 a/k=2', 'a/k=x', '', 'a/k=x', 1],
-  ['a/k=1 b=1 a/k=2', 'b=1 a/k=1', '', 'a/k=1', 1],
-  ['a/k=1@7 a/k=2@8', 'a/k=1@7', '', 'a/k=1@7', 1],
+  ['a/k=1 a/k=2', 'a/k=x', '', 'a/k=x', 7],
+  ['a/k=1 b=1 a/k=2', 'b=1 a/k=1', '', 'a/k=1', 7],
+  ['a/k=1@7 a/k=2@8', 'a/k=1@7', '', 'a/k=1@7', 7],
   ['a/k=1', 'a/j=1 a/k=1', '', 'a/j=1 a/k=1', 0],
   ['a/k=1', 'a/j=1@7 a/k=1', ' --delete-created', 'a/k=1', 0],
   ['a/k=1@9', '', ' --with-leases', 'a/k=1@9', 0],
   ['a/k=1@9', '', ' --without-leases', 'a/k=1', 0],
   ['a/k=1@9', 'a/k=1', ' --without-leases', 'a/k=1', 0],
-  ['a/k=1@9', 'a/k=1', '', 'a/k=1', 1],
-  ['a/k=1@9', 'a/k=x', ' --without-leases', 'a/k=x', 1],
-  ['a/k=1@9', 'a/k=1@7', ' --without-leases', 'a/k=1@7', 1],
-  ['a/k=1@7', 'a/k=1', ' --without-leases', 'a/k=1', 1],
+  ['a/k=1@9', 'a/k=1', '', 'a/k=1', 7],
+  ['a/k=1@9', 'a/k=x', ' --without-leases', 'a/k=x', 7],
+  ['a/k=1@9', 'a/k=1@7', ' --without-leases', 'a/k=1@7', 7],
+  ['a/k=1@7', 'a/k=1', ' --without-leases', 'a/k=1', 7],
 ])('a backup of "%s" into "%s"%s leaves "%s"', async (stored, history, flag, after, exitCode) => {
   const [from, to, file] = [await startSite(), await startSite(), join(await tempDir(), 'db')];
   await from.client.lease.grant({ ID: 9n, TTL: 3600 });
@@ -354,7 +360,7 @@ it.each([
   await from.run(`save ${file}`);
   await to.change(...words(history));
   const line = `restore ${file} --into=${to.endpoint} --prefix=a/${flag}`;
-  expect(await to.json(`${line} --dry-run`)).toMatchObject({ exitCode: 0, complete: !exitCode });
+  expect(await to.json(`${line} --dry-run`)).toMatchObject({ exitCode, complete: !exitCode });
   expect((await to.client.lease.list()).leases).toHaveLength(2);
   const done = await to.json(line);
   expect([done.exitCode, await to.contents()]).toEqual([exitCode, words(after)]);
@@ -368,6 +374,6 @@ it('an undo joins revisions, and has a command for each permitted prefix that wa
   await undo.prepare(keys.map((key) => ({ key })));
   for (const [at, key] of keys.slice(0, -1).entries()) undo.add(key, at + 2);
   expect(undo.command()?.replaceAll('etcdkit revert --rev=', '')).toBe(
-    '6 --exact -- k2 && 5 --exact -- k && 4 -- -x && 2..3 long/app/',
+    '6 --exact -- k2 && 5 --exact -- k && 4 --prefix -- -x && 2..3 long/app/',
   );
 });

@@ -71,7 +71,8 @@ it.each([
   ['o=1 c=1:owned d=1:ofC o d c=2:anew', 'revert --rev=6', 0, 'c=2 o=1', 0],
   ['o=1 c=1:owned o c', 'revert --rev=5', 0, 'c=1 o=1', 0],
   ['o=1 c=1:owned o c=2:owned', 'revert --rev=5', 0, 'c=2 o=1', 0],
-  ['o=1 c=1:owned o c=2:owned c', 'revert --rev=5..6', 7, 'o=1', 0],
+  ['o=1 c=1:owned o c=2:owned c', 'revert --rev=5..6', 7, '', 0],
+  ['o=1 c=1:owned o c=2:owned c', 'revert --rev=5..6 --keep-existing', 0, 'o=1', 0],
   ['c=1:label d=1 c=2 d=2', 'revert --rev=5..6 -l=app=web', 0, 'c=1 d=2', 0],
   ['c=1 d=1 c=2 d=2', 'revert --rev=5..6 --name=d', 0, 'c=2 d=1', 0],
   ['c=1 d=1', 'revert --rev=3..4 -n=shop /registry/configmaps/shop/c', 0, 'd=1', 0],
@@ -148,7 +149,7 @@ it('revert sees what has changed in a gap after the chosen revisions, and after 
   await play('c=3 d x=1');
   await compact();
   await play('e=3');
-  const { stderr } = await run(`revert --rev=8..12 -y --settle=0 --from=${file}`);
+  const { stderr } = await run(`revert --rev=8..12 --keep-existing -y --settle=0 --from=${file}`);
   expect(stderr).toMatch(
     /c" .* by revision 13 .*\n.*d" .* by revision 15;.*\n.*e" .* at revision 16 /,
   );

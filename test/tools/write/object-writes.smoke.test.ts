@@ -47,7 +47,7 @@ async function scene(path = WEB, present: Value = PRESENT) {
     const onOutcomes = (some: readonly KeyOutcome[]) => void outcomes.push(...some);
     await applyPlan(
       { write: (writer) => writer.keys([{ writes }]) },
-      { client, cluster, onOutcomes, ...options },
+      { client, cluster, onOutcomes, keepsExisting: true, ...options },
     );
     return outcomes;
   }

@@ -13,7 +13,7 @@ import {
 import { lastChange } from '../../../src/tools/write/last-change.js';
 import { planRevert, type RevertOptions } from '../../../src/tools/write/revert-plan.js';
 import { WriteReport } from '../../../src/tools/write/write-report.js';
-import { FLAG_REMEDIES } from '../../../src/tools/write/write-shortfalls.js';
+import { type Acceptance, FLAG_REMEDIES } from '../../../src/tools/write/write-shortfalls.js';
 import { startSite } from './site.js';
 
 const range = prefixRange('a/');
@@ -57,7 +57,8 @@ async function scene() {
     Promise.all(
       Array.from({ length: count }, (_, at) => one.client.put(`a/${1000 + at}`, 'v'.repeat(bytes))),
     );
-  const apply = async (plan: Promise<WritePlan>) => applyPlan(await plan, { client: other.client });
+  const apply = async (plan: Promise<WritePlan>, accepted: Acceptance = {}) =>
+    applyPlan(await plan, { client: other.client, ...accepted });
   return { one, other, source, into, plans, fill, apply };
 }
 
@@ -88,11 +89,15 @@ describe.each(['copy', 'restore', 'revert'] as const)('a plan to %s', (name) => 
     expect(await other.contents()).toEqual(after);
   });
 
-  it('is incomplete if its source lacks keys', async () => {
+  it('writes nothing if its source lacks keys, unless that is accepted', async () => {
     const { one, source, plans, apply } = await scene();
     await one.change('a/k=1');
     source.shortfalls = () => [{ kind: 'missing-in-log', text: 'a part of the log' }];
-    expect(await apply(plans[name]())).toMatchObject({ written: 1, isComplete: false });
+    const plan = plans[name]();
+    const stopped = await apply(plan);
+    expect([stopped.written, stopped.shortfalls]).toMatchObject([0, [{ kind: 'missing-in-log' }]]);
+    const done = await apply(plan, { allowsIncomplete: true });
+    expect([done.written, done.isComplete, done.shortfalls]).toEqual([1, false, []]);
   });
 
   it('writes nothing from a damaged file', async () => {
@@ -100,7 +105,8 @@ describe.each(['copy', 'restore', 'revert'] as const)('a plan to %s', (name) => 
     await one.change('a/k=1');
     Object.assign(source, { kind: 'database' });
     source.shortfalls = () => [{ kind: 'damaged-file', text: 'db is damaged: cut' }];
-    await expect(apply(plans[name]())).rejects.toThrow('damaged');
+    const applied = apply(plans[name](), { allowsIncomplete: true });
+    await expect(applied.then((report) => report.requireComplete())).rejects.toThrow('damaged');
     expect(await other.contents()).toEqual([]);
   });
 });
@@ -145,7 +151,7 @@ it.each([
   await one.compact();
   await one.change('a/k=2', 'a/l=1');
   await other.change('a/k=1', 'a/l=other');
-  await apply(plans.restore({ replaces }));
+  await apply(plans.restore({ replaces }), { keepsExisting: true });
   expect(await other.contents()).toEqual([after, 'a/l=other']);
 });
 

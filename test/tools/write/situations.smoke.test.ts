@@ -2,6 +2,7 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { ShortfallError } from '../../../src/base/shortfall.js';
 import { reportFailure } from '../../../src/cli/frame/program/failure-report.js';
 import { fromFile } from '../../../src/cli/ui/take-back.js';
 import { seedKeys } from '../../../src/cli/write/import-file.js';
@@ -97,7 +98,7 @@ const WAYS = {
         onTaken: (each) => told.push(`"${each}" was taken from the live lease`),
       }).then(
         ({ notRestored }) => notRestored,
-        () => 1,
+        (error) => (error instanceof ShortfallError ? error.exitCode : 1),
       );
       return { exitCode, stderr: told.join() };
     };
@@ -145,59 +146,49 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   'a lease that is still alive': { wanted: 'good@7', usual: '0 - good@7' },
   'a differing key': {
     arrange: (site) => site.change('a/k=other'),
-    usual: '1 kept other',
-    import: '0 newer other',
-    seed: '0 newer other',
-    undelete: '0 kept other',
-    revert: '7 kept other',
-    cp: '1 refusal other',
-    mv: '1 refusal other',
+    usual: '7 kept other',
+    import: '7 newer other',
+    seed: '7 newer other',
+    cp: '7 refusal other',
+    mv: '7 refusal other',
     edit: '0 - good',
   },
   'a differing key, with --overwrite': {
     arrange: (site) => site.change('a/k=other'),
     flag: '--overwrite',
     usual: '0 - good',
-    seed: '0 newer other',
+    seed: '7 newer other',
   },
   'a key of another live lease': {
     wanted: 'good@7',
     arrange: (site) => site.change('a/k=other@8'),
-    usual: '1 kept other@8',
-    import: '0 newer other@8',
-    seed: '0 newer other@8',
-    undelete: '0 kept other@8',
-    revert: '7 kept other@8',
-    cp: '1 refusal other@8',
-    mv: '1 refusal other@8',
+    usual: '7 kept other@8',
+    import: '7 newer other@8',
+    seed: '7 newer other@8',
+    cp: '7 refusal other@8',
+    mv: '7 refusal other@8',
     edit: '0 - good@8',
   },
   'a key of a live lease, with --overwrite': {
     arrange: (site) => site.change('a/k=other@8'),
     flag: '--overwrite',
     usual: '0 taken good',
-    seed: '0 newer other@8',
+    seed: '7 newer other@8',
     edit: '0 - good@8',
   },
   'a lease that ends': {
     wanted: 'good@7',
     arrange: (site) => interfere('before', 'a/k', () => site.client.lease.revoke(7n)),
-    usual: '0 no-lease -',
-    revert: '7 no-lease -',
-    restore: '1 no-lease -',
-    library: '1 no-lease -',
-    edit: '1 newer -',
+    usual: '7 no-lease -',
+    // The original has gone with the lease.
+    cp: '0 no-lease -',
+    mv: '0 no-lease -',
+    edit: '7 newer -',
     seed: '0 - good',
   },
   'a write just before its own': {
     arrange: (site) => interfere('before', 'a/k', () => site.change('a/k=raced')),
     usual: '7 newer raced',
-    import: '0 newer raced',
-    seed: '0 newer raced',
-    undelete: '0 newer raced',
-    restore: '1 newer raced',
-    library: '1 newer raced',
-    edit: '1 newer raced',
   },
   'a write of a neighbour': {
     arrange: (site) => interfere('before', 'a/k', () => site.change('a/j=raced', 'a/j')),
@@ -205,17 +196,11 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   'a write just after its own': {
     arrange: (site) => interfere('after', 'a/k', () => site.change('a/k=raced')),
-    usual: '0 changed-again raced',
-    revert: '7 changed-again raced',
-    cp: '7 changed-again raced',
-    mv: '7 changed-again raced',
-    library: '1 changed-again raced',
+    usual: '7 changed-again raced',
   },
   'a deletion just after its write': {
     arrange: (site) => interfere('after', 'a/k', () => site.change('a/k')),
     usual: '7 deleted-again -',
-    edit: '0 deleted-again -',
-    library: '1 deleted-again -',
   },
 };
 
@@ -284,11 +269,10 @@ describe.each(NAMES)('%s', (name) => {
       edit: 0,
       cp: 1,
       mv: 1,
-      library: 1,
     };
     expect(result.exitCode, result.stderr).toBe(codes[name] ?? 7);
     expect(String(await site.contents(key)).includes('good')).toBe(result.exitCode === 0);
-    if (result.exitCode === 7)
+    if (result.exitCode === 7 && hasJson(name))
       expect(result).toMatchObject({
         complete: false,
         written: 0,
