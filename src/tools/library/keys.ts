@@ -12,7 +12,7 @@ import { openSource } from '../sources/open/open-source.js';
 import type { SourceRange } from '../sources/source.js';
 import { applyPlan } from '../write/apply-plan.js';
 import { type KeyPlan, planKeyRestore } from '../write/key-restore-plan.js';
-import type { Acceptance, Remedies } from '../write/write-shortfalls.js';
+import type { Decisions, Remedies } from '../write/write-shortfalls.js';
 import { exportedError } from './access.js';
 import { partsOf, requireCurrent, type Source, type SourceParts } from './source.js';
 
@@ -194,7 +194,7 @@ export interface RestoreResult {
 /** The internal plan behind each exported one, which callers cannot reach and so cannot rely on. */
 const plans = new WeakMap<
   RestorePlan,
-  { plan: KeyPlan; from: Source; into: Source; accepted: Acceptance }
+  { plan: KeyPlan; from: Source; into: Source; accepted: Decisions }
 >();
 
 const REMEDIES: Remedies = {
@@ -230,6 +230,7 @@ export async function planRestore(
   });
   const exported = { revision: plan.revision };
   const accepted = {
+    overwrites: overwrite,
     keepsExisting: options.keepExisting,
     skipsLostLeases: lostLeases === 'skip',
     allowsIncomplete: options.allowIncomplete,

@@ -27,7 +27,7 @@ import {
   WriteReport,
 } from './write-report.js';
 import {
-  type Acceptance,
+  type Decisions,
   FLAG_REMEDIES,
   type Remedies,
   sourceShortfalls,
@@ -91,7 +91,7 @@ export interface WritePlan {
  * Where and how a plan is carried out. The progress listener gets the number of keys written so
  * far, and a total of 0 because the total is not known.
  */
-export interface ApplyOptions extends OperationOptions, Acceptance {
+export interface ApplyOptions extends OperationOptions, Decisions {
   readonly client: {
     readonly kv: Pick<Client['kv'], 'range' | 'txn'>;
     readonly lease: Pick<Client['lease'], 'timeToLive' | 'grant'>;

@@ -3,7 +3,7 @@ import type { ConditionalWrite, WriteResult } from '../../client/bulk-write.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RestorePlan } from '../kubernetes/objects/object-restore-plan.js';
 import type { RestoreResult } from '../kubernetes/objects/object-writer.js';
-import { type Acceptance, type Remedies, stopsPlan, writeShortfalls } from './write-shortfalls.js';
+import { type Decisions, type Remedies, stopsPlan, writeShortfalls } from './write-shortfalls.js';
 
 /*
  * What can become of a key in a write, and the report in which `apply-plan.ts` collects that. The
@@ -82,10 +82,10 @@ export class WriteReport {
   /** The command line that takes the writes back. */
   undo: string | undefined;
   readonly #counts = new Map<KeyResult, number>();
-  readonly #accepted: Acceptance;
+  readonly #accepted: Decisions;
   readonly #remedies: Remedies;
 
-  constructor(isDryRun: boolean, accepted: Acceptance, remedies: Remedies) {
+  constructor(isDryRun: boolean, accepted: Decisions, remedies: Remedies) {
     this.isDryRun = isDryRun;
     this.#accepted = accepted;
     this.#remedies = remedies;
@@ -108,7 +108,7 @@ export class WriteReport {
 
   /** For the report of a dry run: whether a real run would not begin. */
   get wouldStop(): boolean {
-    return this.shortfalls.some(stopsPlan);
+    return this.shortfalls.some((each) => stopsPlan(each, this.#accepted));
   }
 
   /** @throws ShortfallError if there is a shortfall */

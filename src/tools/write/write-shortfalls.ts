@@ -22,6 +22,11 @@ export interface Acceptance {
   readonly allowsIncomplete?: boolean | undefined;
 }
 
+export interface Decisions extends Acceptance {
+  /** Whether the plan replaces existing keys. Only a concurrent write is then a conflict. */
+  readonly overwrites?: boolean | undefined;
+}
+
 /** How the user settles each of these. That differs between commands, and from the library. */
 export type Remedies = Readonly<Record<keyof Acceptance, string>>;
 
@@ -61,17 +66,17 @@ export async function sourceShortfalls(source: KeySource): Promise<Shortfall[]> 
 }
 
 /**
- * Whether a plan is not begun because of a shortfall. Only a key that no flag can get written, such
- * as one that is too large, does not keep the others back.
+ * Whether a plan is not begun because of a shortfall. What no flag can settle does not keep the
+ * other keys back: a key that is too large, or one that a client keeps changing under `overwrites`.
  */
-export function stopsPlan({ kind }: Shortfall): boolean {
-  return kind !== 'not-written';
+export function stopsPlan({ kind }: Shortfall, { overwrites }: Decisions): boolean {
+  return kind !== 'not-written' && !(kind === 'conflict' && overwrites);
 }
 
 /** Returns the shortfalls of a report that the user has not accepted. */
 export function writeShortfalls(
   report: WriteReport,
-  accepted: Acceptance,
+  accepted: Decisions,
   remedies: Remedies,
 ): Shortfall[] {
   const found: Shortfall[] = [];
@@ -82,7 +87,10 @@ export function writeShortfalls(
     const example = first ? ` (${shownKey(first.key)}${count > 1 ? ', ...' : ''})` : '';
     found.push({ kind, text: `${what}: ${counted(count, 'key')}${example}`, hint });
   };
-  if (!accepted.keepsExisting) add('conflict', CONFLICTS, 'in conflict', remedies.keepsExisting);
+  const remedy = accepted.overwrites
+    ? 'a client has changed them meanwhile; stop that, and repeat the command'
+    : remedies.keepsExisting;
+  if (!accepted.keepsExisting) add('conflict', CONFLICTS, 'in conflict', remedy);
   if (!accepted.skipsLostLeases)
     add('lost-lease', ['no-lease'], 'the lease is gone', remedies.skipsLostLeases);
   add(

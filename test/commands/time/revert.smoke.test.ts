@@ -59,7 +59,7 @@ describe('revert of keys', () => {
     }
     const options = { typed: answer(), errorIsTerminal: true };
     const result = await run('revert --rev=5..7 --overwrite', options);
-    expect(await contents()).toEqual(['a/1=meanwhile', 'a/2=meanwhile', 'a/3=bad']);
+    expect(await contents()).toEqual(['a/1=meanwhile', 'a/2=meanwhile']);
     expect(result).toMatchObject({
       exitCode: 7,
       stderr: expect.stringContaining('! "a/2" was changed again at revision 11'),

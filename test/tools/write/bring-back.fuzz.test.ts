@@ -205,14 +205,6 @@ async function check(random: Random, way: Way, from: Cluster, into: Cluster, fil
   const after = await stateOf(into.client);
   const named = listed(result, '!');
   const story = `${flags.join(' ')}: ${JSON.stringify(result)}`;
-  // Even with --overwrite, a key that changes while the plan is rehearsed stops it.
-  if (contested.length > 0 && /nothing was written/.test(result.stderr)) {
-    expect(
-      changedKeys(before, after).filter((key) => !written.has(key)),
-      story,
-    ).toEqual([]);
-    return;
-  }
   let isMissing = false;
   for (const key of KEYS) {
     const [wanted, was, is] = [chosen.get(key), before.get(key), after.get(key)];
@@ -379,13 +371,6 @@ async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
   const after = await stateOf(client);
   const story = `${chosen} ${flags.join(' ')}: ${JSON.stringify(result)}`;
   const named = listed(result, '!');
-  if (contested.length > 0 && /nothing was written/.test(result.stderr)) {
-    expect(
-      changedKeys(now.state, after).filter((key) => !written.has(key)),
-      story,
-    ).toEqual([]);
-    return;
-  }
   for (const key of KEYS) {
     const [was, is, tell] = [now.state.get(key), after.get(key), `${key} ${story}`];
     if (written.has(key) && (is?.value === written.get(key) || flags.includes('--overwrite')))
@@ -410,7 +395,9 @@ async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
     else expect(is, tell).toEqual(was);
     expect(named.has(key), tell).toBe(isLeft);
   }
-  expect(result.exitCode, story).toBe(touched.length === 0 ? 1 : 0);
+  expect(result.exitCode, story).toBe(
+    touched.length === 0 ? 1 : /in conflict/.test(result.stderr) && contested.length > 0 ? 7 : 0,
+  );
   if (contested.length > 0) return;
 
   const changed = changedKeys(now.state, after);
