@@ -244,7 +244,6 @@ async function start(setup: Setup): Promise<EtcdServer> {
     ...backgroundJobs({ config, platform, logger, member, directories, leaderStreams, versions }),
     new ExpiryWatch({ files: watchedFiles(tls), clock, logger, notAfter: metrics.tls.notAfter }),
     new DescriptorWatch({ clock, logger, count: () => refreshProcessMetrics(metrics.process) }),
-    ...(backups === undefined ? [] : [backups.jobOf(member)]),
   ];
   for (const job of jobs) {
     job.start();
@@ -264,6 +263,11 @@ async function start(setup: Setup): Promise<EtcdServer> {
   shutdown.throwFailure();
   const callers = callersOf(config.clientTls.clientCertAuth);
   const following = await startFollowing({ ...setup, member, callers, directories });
+  if (backups !== undefined) {
+    const job = backups.jobOf(member, following);
+    job.start();
+    cleanups.add(() => job.stop());
+  }
 
   const streams = new OpenStreams();
   const createTransport =

@@ -15,8 +15,9 @@ import {
   type ReportGauges,
   reportGauges,
 } from '../../tools/backup/making/due-backup.js';
+import type { Following } from '../services/following.js';
 import { backUpOnThread } from './backup-thread.js';
-import { memberSnapshot, sourceFacts } from './member-source.js';
+import { lagOf, memberSnapshot, sourceFacts } from './member-source.js';
 
 /** How often the member checks whether it is the leader. */
 const CHECK_MILLIS = 200;
@@ -28,6 +29,11 @@ export interface LeaderBackupsOptions {
   readonly registry: MetricRegistry;
   /** The script that the worker thread runs. If undefined, backups run on this thread. */
   readonly program: URL | undefined;
+}
+
+interface Origin {
+  readonly member: LocalMember;
+  readonly following: Following | undefined;
 }
 
 /**
@@ -51,7 +57,8 @@ export class LeaderBackups {
     return new LeaderBackups(options, Schedule.parse(options.config.schedule));
   }
 
-  jobOf(member: LocalMember): BackgroundJob {
+  /** @param following set for a standby */
+  jobOf(member: LocalMember, following?: Following): BackgroundJob {
     const { clock } = this.#options;
     let timer: Timer | undefined;
     let leading: AbortController | undefined;
@@ -64,7 +71,8 @@ export class LeaderBackups {
       leading = leads ? new AbortController() : undefined;
       const signal = leading?.signal;
       // Wait for the previous run, which may still be removing its files.
-      if (signal !== undefined) working = working.then(() => this.#run(member, signal));
+      if (signal !== undefined)
+        working = working.then(() => this.#run({ member, following }, signal));
     };
     return {
       start: () => {
@@ -78,13 +86,13 @@ export class LeaderBackups {
     };
   }
 
-  #run(member: LocalMember, signal: AbortSignal): Promise<void> {
+  #run(origin: Origin, signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     return runOnSchedule({
       schedule: this.#schedule,
       clock,
       signal,
-      work: (due) => this.#backUp(member, due, signal),
+      work: (due) => this.#backUp(origin, due, signal),
       onFailure: (error, retryMillis) => {
         logger.warn('failed to back up the cluster', {
           to: withoutUrlSecrets(this.#options.config.to),
@@ -111,10 +119,12 @@ export class LeaderBackups {
     });
   }
 
-  async #backUp(member: LocalMember, due: number, signal: AbortSignal): Promise<void> {
+  async #backUp({ member, following }: Origin, due: number, signal: AbortSignal): Promise<void> {
     const { config, program, clock } = this.#options;
     const snapshot = (ended: AbortSignal | undefined) => memberSnapshot(member, ended);
-    const source = { ...sourceFacts(member), snapshot };
+    const lag = following && (await lagOf(following, signal));
+    const facts = sourceFacts(member);
+    const source = { ...facts, doubt: facts.doubt ?? lag, snapshot };
     const report = (told: BackupReport): void => this.#report(told);
     const backup = { config, due, source, signal, report };
     await (program === undefined
@@ -134,7 +144,8 @@ export class LeaderBackups {
     } else if (report.kind === 'doubtful') {
       logger.error('failed to make a sound backup', {
         error: report.reason,
-        remedy: 'Make a sound member the leader with "etcdkit move-leader"',
+        remedy:
+          'Make a sound member the leader with "etcdkit move-leader"; a standby needs its source',
       });
     } else if (report.kind === 'warning') {
       logger.warn('check the backups', { warning: report.warning });

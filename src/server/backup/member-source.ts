@@ -1,10 +1,16 @@
+import { errorMessage } from '../../base/errors.js';
 import { ETCD_VERSION } from '../../base/version.js';
 import type { LocalMember } from '../../member/local-member.js';
 import { openDatabaseImage } from '../../member/snapshots/database-image.js';
 import { statusErrors } from '../../member/status-errors.js';
 import { doubtOf } from '../../protocol/proto/status-errors.js';
 import { withHash } from '../../storage/snap/snapshot-checksum.js';
-import type { SnapshotPart, SnapshotSource } from '../../tools/files/snapshots/snapshot-source.js';
+import {
+  type SnapshotPart,
+  type SnapshotSource,
+  standbyDoubt,
+} from '../../tools/files/snapshots/snapshot-source.js';
+import type { Following } from '../services/following.js';
 
 /** Information about the member, in a form that can be sent to a worker thread. */
 export type SourceFacts = Omit<SnapshotSource, 'snapshot'>;
@@ -20,6 +26,20 @@ export function sourceFacts(member: LocalMember): SourceFacts {
     quotaBytes: quota.bytes,
     doubt: doubtOf({ header: member.header(), errors: statusErrors(member) }),
   };
+}
+
+/** Lets a standby catch up with its source. If it cannot, returns the doubt of its backup. */
+export async function lagOf(
+  following: Following,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  try {
+    await following.catchUp(signal);
+    return undefined;
+  } catch (error) {
+    signal.throwIfAborted();
+    return standbyDoubt(following.status.endpoints, errorMessage(error));
+  }
 }
 
 /**

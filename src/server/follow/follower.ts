@@ -139,6 +139,10 @@ export class Follower implements BackgroundJob, Following {
     return this.#methods.renew(id, context);
   }
 
+  catchUp(signal: AbortSignal): Promise<void> {
+    return this.#forwarder.catchUp(signal);
+  }
+
   get status(): FollowStatus {
     const { member, source, keys } = this.#parts;
     const { isPromoted, hasCopy, state } = member.following;

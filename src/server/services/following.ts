@@ -9,6 +9,8 @@ export interface Following {
   guard(methods: readonly RpcMethod[]): RpcMethod[];
   /** Renews a lease at the source. Returns its TTL, or undefined if this cluster must renew it. */
   renew(id: bigint, context: CallContext): Promise<number | undefined>;
+  /** Resolves when the copy has all changes that the source had made before this call. */
+  catchUp(signal: AbortSignal): Promise<void>;
   readonly status: FollowStatus;
   /** What an operator must know, for the `errors` of a status. */
   readonly errors: string[];

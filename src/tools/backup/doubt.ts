@@ -27,6 +27,6 @@ export function doubtShortfalls(
   if (backup.doubt === undefined) return [];
   const hint = backup.imported
     ? undefined
-    : 'add a sound member to --endpoints, and run "etcdkit doctor" for the repair';
+    : 'add a sound member to --endpoints, or back up the source of a standby; run "etcdkit doctor" for the repair';
   return [{ kind: 'doubtful-data', text: doubtText(backup), hint }];
 }

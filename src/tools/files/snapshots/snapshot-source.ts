@@ -116,6 +116,10 @@ export async function chooseMember(options: SourceChoiceOptions): Promise<Source
   return first === undefined ? { failures } : choose(first.endpoint, first.source);
 }
 
+export function standbyDoubt(source: readonly string[], reason: string): string {
+  return `the standby could not catch up with its source ${source.join(',')}: ${reason}`;
+}
+
 /**
  * Checks that a member is up to date, and returns it as a source.
  * @param client a client that is connected only to this member
@@ -145,7 +149,7 @@ export async function memberSource(
       // only the standby's own cluster. Its state may be old, so the backup is doubtful.
       await client.cluster.memberList(true, options());
       const why = errors.length === 0 ? errorText(error) : errors.join('; ');
-      lag = `the standby could not catch up with its source ${follow.endpoints.join(',')}: ${why}`;
+      lag = standbyDoubt(follow.endpoints, why);
     });
   return {
     clusterId: header?.clusterId ?? 0n,
