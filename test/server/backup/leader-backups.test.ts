@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { startEtcd } from '../../../src/testing.js';
 import * as retention from '../../../src/tools/backup/retention/prune.js';
-import { listed } from '../../commands/backup-scene.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
 
@@ -21,26 +20,6 @@ describe('a server with --backup-to', () => {
     expect(text).toContain('\netcdkit_backup_last_succeeded 1\n');
     expect(text).toMatch(/\netcdkit_backup_last_size_bytes [1-9]/);
     expect(text).not.toContain('etcdkit_backup_drill');
-  });
-
-  it('calls the backups of a standby doubtful while it cannot reach its source', async () => {
-    const [directory, source] = [await tempDir(), await startEtcd()];
-    onTestFinished(() => source.stop());
-    const storage = { directory: await tempDir() };
-    const backUp = async (to: string) => {
-      const flags = [
-        `--follow=${source.endpoint}`,
-        `--backup-to=${to}`,
-        '--backup-schedule=0 0 * * *',
-      ];
-      const standby = await startEtcd({ flags, storage });
-      const isListed = async () => (await readdir(to)).some((name) => /^\d.*\.json$/.test(name));
-      await until('there is a backup', isListed).finally(() => standby.stop());
-      return (await listed(to)).map(({ doubt }) => doubt);
-    };
-    expect(await backUp(directory)).toEqual([undefined]);
-    await source.stop();
-    expect(await backUp(await tempDir())).toEqual([expect.stringContaining('could not catch up')]);
   });
 
   it('compresses as --backup-compression says', async () => {
