@@ -100,13 +100,13 @@ it('backups of a cluster whose keys were all deleted displace none with keys', a
   const store = await tempDir();
   const cluster = await member(store);
   await cluster.fill(3);
-  const good = await cluster.backUp();
+  await cluster.backUp();
   await cluster.client.kv.deleteRange({ key: '/', rangeEnd: '0' });
   for (let round = 0; round < 3; round++) {
     expect((await cluster.backUp()).stderr).toContain('all keys were deleted');
   }
   expect((await list(store)).rows.map(({ keys }) => keys)).toEqual([3, 0, 0]);
-  expect((await restore(store)).stderr).toContain(good.file);
+  expect((await restore(store)).stderr).toContain('the earlier data (revision 4)');
 });
 
 it('the first backup of another cluster says so', async () => {

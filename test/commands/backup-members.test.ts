@@ -32,7 +32,7 @@ it('a restore says how to keep the name and peer URL of the one member', async (
   expect(await membersIn(advised.directory, '--name=a')).toMatchObject([{ peerURLs: [PEER] }]);
 });
 
-it('a follower stores changed members, and a restore from before that backup warns', async () => {
+it('a follower stores changed members, and a restore from before that backup asks for them', async () => {
   const store = join(await tempDir(), 'store');
   const { endpoint, client, fill } = await backedUpMember(store);
   const followers = new Followers(store);
@@ -49,13 +49,13 @@ it('a follower stores changed members, and a restore from before that backup war
   await client.cluster.memberUpdate({ ID, peerURLs: [PEER] });
   await followers.wait(2 * MINUTE);
   const [old] = await listed(store);
-  const warns = async (...argv: string[]) =>
-    (await restored(...argv, '--all-members')).stderr.includes('the members are restored as of');
+  const named = [join(store, old.file.name), `--rev=${before + 1}`, '--all-members'];
+  const refusal = await restored(...named);
   expect([
-    await warns(store, `--rev=${before}`),
-    await warns(join(store, old.file.name), `--rev=${before + 1}`),
-    await warns(store),
-  ]).toEqual([false, true, false]);
+    (await restored(store, `--rev=${before}`, '--all-members')).exitCode,
+    refusal.exitCode,
+    (await restored(...named, /--initial-cluster=\S+/.exec(refusal.stderr)?.[0] ?? '')).exitCode,
+  ]).toEqual([0, 7, 0]);
   const { directory } = await restored(store, '--all-members');
   const [name = ''] = await readdir(directory);
   expect(await membersIn(join(directory, name))).toMatchObject([{ peerURLs: [PEER] }]);

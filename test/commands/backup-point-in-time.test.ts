@@ -131,18 +131,22 @@ describe('backup restore', () => {
     expect(await readdir(join(root.path, 'members'))).toEqual(['a.etcd', 'b.etcd']);
   });
 
-  it('restores selected keys to a running cluster, and skips conflicting keys by default', async () => {
+  it('restores selected keys to a running cluster, and stops at a conflict unless a flag decides', async () => {
     await client.kv.deleteRange({ key: Buffer.from('/app/gone') });
     await put('/app/key', 'newer');
     await put('/app/new', 'value');
     const into = [`--into=${etcd.endpoint}`, '--prefix=/app/'];
     const summary = '1 added, 0 changed, 1 conflicts, 0 unchanged, 1 created since the backup\n';
     const shown = await restore(...into, '--dry-run');
-    expect(shown).toMatchObject({ exitCode: 0, stderr: '' });
+    expect(shown).toMatchObject({
+      exitCode: 7,
+      stderr: expect.stringContaining('--keep-existing'),
+    });
     expect(shown.stdout).toContain('! "/app/key" (conflict: ');
     expect(shown.stdout.endsWith(summary)).toBe(true);
-    const first = await restore(...into);
-    expect(first).toMatchObject({ exitCode: 1 });
+    expect(await restore(...into)).toMatchObject({ exitCode: 7 });
+    const first = await restore(...into, '--keep-existing');
+    expect(first).toMatchObject({ exitCode: 0 });
     expect(first.stdout).toContain('1 key put back');
     const second = await restore(...into, '--overwrite', '--delete-created');
     expect(second).toMatchObject({ exitCode: 0 });

@@ -81,7 +81,12 @@ describe.each([
     await runCommand(BackupPrune, [store, LATEST_ONLY]);
     expect(await names()).toEqual([...backups.map((each) => each.name), name]);
     expect((await restored(...reading)).stderr).toContain('has backups of 2 clusters');
-    expect((await runCommand(BackupVerify, reading)).stderr).toContain('backups of 2 clusters');
+    // A cluster with few keys in place of one that has stopped may be that one, emptied.
+    const [exitCode, reason] = keys <= 1 ? [1, 'come back empty'] : [7, 'backups of 2 clusters'];
+    expect(await runCommand(BackupVerify, reading)).toMatchObject({
+      exitCode,
+      stderr: expect.stringContaining(String(reason)),
+    });
   });
 });
 

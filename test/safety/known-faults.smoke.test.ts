@@ -101,10 +101,13 @@ describe('a member whose database does not match its WAL', () => {
       `history k --from=${store}`,
     ]) {
       expect(await run(line), line).toMatchObject({
-        exitCode: 0,
+        exitCode: 1,
         stderr: expect.stringMatching(MISMATCH),
       });
     }
+    // Only the backup that was named is restored.
+    const restored = (await readdir(root)).filter((name) => ['restored', 'named'].includes(name));
+    expect(restored).toEqual(['named']);
     const copied = await run(`backup run --from=${file} --to=${root}/copy`);
     expect(copied).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(MISMATCH) });
   });
@@ -116,8 +119,9 @@ describe('a member whose database does not match its WAL', () => {
     expect((await manifestsIn(store)).map(({ revision }) => revision)).toEqual([2, 4]);
 
     const latest = await value(store);
-    expect(latest.stdout).toBe('right\n');
-    const [, named = ''] = /doubtful.*; to use it, name (.*)/.exec(latest.stderr) ?? [];
+    expect(latest).toMatchObject({ exitCode: 1, stdout: '' });
+    expect((await value(`${store} ${/--rev=\d+/.exec(latest.stderr)}`)).stdout).toBe('right\n');
+    const [, named = ''] = /for the doubtful one, name (.*)/.exec(latest.stderr) ?? [];
     expect((await value(named)).stdout).toBe('wrong 2\n');
     const drill = await run(`backup verify ${store} --drill`);
     expect(drill.stdout).toMatch(/: sound, restored and used \(revision 2.*\n.*: doubtful/);
@@ -152,8 +156,9 @@ describe('a member whose database does not match its WAL', () => {
     );
     const made = await run(`backup run --to=${store} --endpoints=${endpoint}`);
     expect(made.stderr).not.toContain('history has changed');
-    const history = await succeed(`history k --from=${store}`);
-    expect(history).toContain('right');
+    // Only the doubtful backup says that the key has not changed since.
+    const history = await run(`history k --from=${store}`);
+    expect(history).toMatchObject({ exitCode: 1, stdout: expect.stringContaining('right') });
 
     member.backend.put('key', key, row);
     expect(await backUp('repaired')).toMatchObject({ exitCode: 0, stderr: '' });

@@ -138,10 +138,10 @@ describe.skipIf(IS_WINDOWS)('a restore with static pods', () => {
     const revision = await fill(2);
     await succeed(`snapshot save ${root}/one.db --endpoints=${endpoint}`);
     await succeed(
-      `backup restore ${root}/one.db --all-members --initial-cluster=${cluster} --to=${root}/three`,
+      `backup restore ${root}/one.db --all-members --initial-cluster=${cluster} --to=${root}/three --bump-revision=0`,
     );
     await succeed(
-      `backup restore ${root}/three/a.etcd/member/snap/db --skip-hash-check --to-snapshot=${root}/three.db`,
+      `backup restore ${root}/three/a.etcd/member/snap/db --skip-hash-check --to-snapshot=${root}/three.db --bump-revision=0`,
     );
     const backUp = (node: Node) =>
       succeed(
@@ -173,21 +173,21 @@ describe.skipIf(IS_WINDOWS)('a restore with static pods', () => {
     'backup restore STORE --all-members --to=OUT',
     'backup restore STORE --to-snapshot=OUT',
     'snapshot restore STORE --format=etcdkit --data-dir=OUT',
-  ])('is not the only one to notice Kubernetes: %s warns without a bump', async (line) => {
+  ])('is not the only one to notice Kubernetes: %s bumps the revision unasked', async (line) => {
     const { store, client, secret, backUp } = await controlPlane();
-    const warns = async (flags = '') => {
-      const { stderr, exitCode } = await run(
+    const bumps = async (flags = '') => {
+      const { stdout, stderr, exitCode } = await run(
         `${line.replace('STORE', store).replace('OUT', `${await tempDir()}/out`)} ${flags}`,
       );
       expect(exitCode, stderr).toBe(0);
-      return stderr.includes('was not bumped');
+      return (stdout + stderr).includes('Revisions continue 1000000000 higher');
     };
     await client.put('/registry/services/web', '10.0.0.1');
     await backUp();
-    expect(await warns()).toBe(false);
+    expect(await bumps()).toBe(false);
     await secret('db', 'key1');
     await backUp();
-    expect([await warns(), await warns('--bump-revision=5 --mark-compacted')]).toEqual([
+    expect([await bumps(), await bumps('--bump-revision=5 --mark-compacted')]).toEqual([
       true,
       false,
     ]);

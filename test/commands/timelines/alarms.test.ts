@@ -249,8 +249,11 @@ it('the alarms of a cluster that came back empty last until it is restored', asy
   await site.replaceBy();
   for (let left = 3; left > 0; left--) await writeAndBackUp(site);
   await expectUnmetWindow(site, 'come back empty');
-  for (const line of ['get /d --from=STORE', `backup list ${site.store}`])
-    expect((await site.succeed(line)).stderr, line).toContain(old.file.name);
+  expect(await site.run('get /d --from=STORE')).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining('--timeline=1'),
+  });
+  expect((await site.succeed(`backup list ${site.store}`)).stderr).toContain(old.file.name);
   await site.restore('--timeline=1 --rev=4');
   await site.backUp();
   await site.succeed(WINDOW);

@@ -33,7 +33,7 @@ async function restoredSite(flags: string, isEncrypted = false) {
 }
 
 async function history(site: Site, source = '--context=prod') {
-  const { stdout, stderr } = await site.succeed(`history / --prefix -w=jsonl ${source}`);
+  const { stdout, stderr } = await site.readAcrossGaps(`history / --prefix -w=jsonl ${source}`);
   const lines = jsonLines(stdout);
   return { summary: lines.pop().summary, keys: lines.map(({ key }) => key).join(' '), stderr };
 }
@@ -124,7 +124,7 @@ describe.each([
     const { exitCode, stderr } = await site.run(undelete);
     expect([exitCode, await site.keys()]).toEqual([1, before]);
     await site.succeed(`${undelete} ${/--timeline=\d+/.exec(stderr)}`);
-    await site.succeed(undelete);
+    expect((await site.run(undelete)).stderr).toContain('has none of these keys');
     await site.succeed('revert --rev=3 --timeline=1 --context=prod --yes');
     expect(await site.keys()).toEqual({ ...before, '/dropped/a': 'x', '/limit': '200' });
   });
@@ -166,9 +166,12 @@ describe.each([false, true])(
         await site.member.client.kv.compact({ revision: await site.revision(), physical: true });
       }
       await site.backUp();
-      await site.succeed('backup verify STORE');
+      const { exitCode } = await site.run('backup verify STORE');
       const { stdout } = await site.succeed(`backup list ${site.store} -w=json`);
-      return jsonLines(stdout).at(-1).timeline;
+      const { timeline } = jsonLines(stdout).at(-1);
+      // Without an earlier row, the restore of so young a cluster cannot be told from a reset.
+      expect(exitCode).toBe(timeline === 1 ? 0 : 1);
+      return timeline;
     }
 
     it('a restore is noticed by the revisions at which keys were created', async () => {
@@ -259,7 +262,7 @@ describe('a restored cluster that has compacted its stored changes', () => {
     await site.member.put('/last', 'x');
     await site.member.client.kv.compact({ revision: await site.revision(), physical: true });
     await site.backUp();
-    await site.succeed('backup verify STORE --drill');
+    await site.succeed('backup verify STORE --drill --all');
     return (await history(site)).keys;
   }
 
@@ -296,7 +299,7 @@ it('a continuous backup keeps the history through a restore that has dropped not
   await site.member.client.kv.compact({ revision: 8, physical: true });
   await site.backUp();
   for (const revision of [2, 7]) {
-    const { stdout } = await site.succeed(`get /k --rev=${revision} --context=prod`);
+    const { stdout } = await site.readAcrossGaps(`get /k --rev=${revision} --context=prod`);
     expect(stdout).toBe(`/k\n${revision}\n`);
   }
 });
@@ -376,7 +379,10 @@ it('undelete names a key that has lived only in the dropped revisions', async ()
     `${undelete} ${/--timeline=1 --rev=\d+/.exec((await site.run(undelete)).stderr)}`,
   );
   expect(await site.keys()).toEqual({ '/k': 'two', '/short': 'lived' });
-  await site.succeed('undelete /never --from=STORE --context=prod');
+  expect(await site.run('undelete /never --from=STORE --context=prod')).toMatchObject({
+    exitCode: 1,
+    stderr: expect.not.stringContaining('--timeline'),
+  });
 });
 
 it("undelete opens older backups with the context's key", async () => {
@@ -389,7 +395,9 @@ it("undelete opens older backups with the context's key", async () => {
   await site.member.del('/registry/namespaces/shop');
   await site.member.compact();
   await site.backUp();
-  await site.succeed(`undelete --namespace=shop --from=${site.store} --context=prod --settle=0`);
+  await site.succeed(
+    `undelete --namespace=shop --from=${site.store} --context=prod --settle=0 --allow-incomplete`,
+  );
   expect(await site.keys()).toHaveProperty(['/registry/namespaces/shop']);
 });
 

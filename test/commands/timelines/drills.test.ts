@@ -45,7 +45,10 @@ it.each([false, true])(
       { isSound: true },
       { reset: { timeline: 3, data_timeline: 1 } },
     ]);
-    expect((await site.succeed('backup verify STORE')).stderr).toContain('has come back empty');
+    expect(await site.run('backup verify STORE')).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining('has come back empty'),
+    });
     expect((await site.run('undelete /orders/ --from=STORE --context=prod')).stderr).toContain(
       'add --timeline=1',
     );
@@ -127,7 +130,7 @@ it('a drill clears what earlier releases have wrongly recorded after a revision 
   expect(await listing()).not.toContain('damaged');
 });
 
-it('a drill fails if the store shows that its newest changes are missing', async () => {
+it('a check fails if the store shows that its newest changes are missing', async () => {
   const site = await shop();
   await site.follow(() => site.member.put('/last', 'x'));
   const store = await openStore(site.store);
@@ -141,5 +144,5 @@ it('a drill fails if the store shows that its newest changes are missing', async
   for (const { file } of chain?.stored ?? []) await store.remove(file);
   const missing = expect.stringContaining('the newest changes are missing');
   expect(await site.run(DRILL)).toMatchObject({ exitCode: 1, stdout: missing });
-  expect(await site.run('backup verify STORE')).toMatchObject({ exitCode: 0, stderr: missing });
+  expect(await site.run('backup verify STORE')).toMatchObject({ exitCode: 1, stdout: missing });
 });

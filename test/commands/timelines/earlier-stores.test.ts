@@ -33,7 +33,8 @@ it.each(RECORDED_RELEASES)(
       await site.member.compact();
       await site.backUp();
     }
-    expect((await read(`--context=prod --rev=${old.header.revision}`)).kvs).toEqual(old.kvs);
+    const past = `get ! --from-key -w=json --context=prod --rev=${old.header.revision}`;
+    expect(JSON.parse((await site.readAcrossGaps(past)).stdout).kvs).toEqual(old.kvs);
 
     const count = async () =>
       jsonLines((await site.succeed(`backup list ${site.store} -w=json`)).stdout).length;

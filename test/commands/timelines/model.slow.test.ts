@@ -29,7 +29,11 @@ interface Step {
 /** For each kind of command, how often it has answered and refused. */
 const tally: Record<string, { answered: number; refused: number }> = {};
 
-function isAnswer(kind: string, { exitCode, stderr }: CommandResult, isRequired: boolean): boolean {
+function isAnswer(kind: string, result: CommandResult, isRequired: boolean): boolean {
+  const { stderr } = result;
+  // A read across a join without proof prints its answer, which must be right all the same.
+  const isUnproven = kind.startsWith('read') && stderr.includes('the result cannot be confirmed');
+  const exitCode = isUnproven && result.exitCode === 7 ? 0 : result.exitCode;
   if (isRequired) expect(exitCode, `the ${kind} must answer: ${stderr}`).toBe(0);
   tally[kind] ??= { answered: 0, refused: 0 };
   tally[kind][exitCode === 0 ? 'answered' : 'refused']++;
@@ -185,7 +189,9 @@ class Story {
    * Returns the actions that it lists.
    */
   async #checkHistory(): Promise<ListedAction[]> {
-    const { stdout } = await this.#site.succeed('history / --prefix -w=jsonl --context=prod');
+    const { stdout } = await this.#site.readAcrossGaps(
+      'history / --prefix -w=jsonl --context=prod',
+    );
     const listed = jsonLines(stdout);
     const { compacted, gaps = [] } = listed.pop().summary;
     const isKnown = (revision: number): boolean =>

@@ -19,7 +19,10 @@ describeReleases(
         await site.member.put('/started', 'yes');
         if (isCompacted) await site.member.client.kv.compact({ revision: 2, physical: true });
         await site.backUp();
-        expect((await site.succeed('backup verify STORE')).stderr).toContain('come back empty');
+        expect(await site.run('backup verify STORE')).toMatchObject({
+          exitCode: 1,
+          stderr: expect.stringContaining('come back empty'),
+        });
       },
     );
   },

@@ -48,6 +48,9 @@ const COMMANDS = {
   undelete: Undelete,
 };
 
+const GAP_OR_DOUBT =
+  /are in no backup|cannot confirm that the later|the history begins with timeline/;
+
 export interface ListedAction {
   readonly command?: string;
   readonly changes: readonly { readonly key: string; readonly revision: number }[];
@@ -101,8 +104,18 @@ export class Site {
     return result;
   }
 
+  /** Runs a read that may pass a gap or a join without proof. It exits with 7 only if it says so. */
+  async readAcrossGaps(line: string): Promise<CommandResult> {
+    const result = await this.run(line);
+    const exitCode = GAP_OR_DOUBT.test(result.stderr) ? 7 : 0;
+    expect(result.exitCode, `${line}\n${result.stderr}`).toBe(exitCode);
+    return result;
+  }
+
   async actions(flags = ''): Promise<ListedAction[]> {
-    const { stdout } = await this.succeed(`history --actions -w=jsonl --context=prod ${flags}`);
+    const { stdout } = await this.readAcrossGaps(
+      `history --actions -w=jsonl --context=prod ${flags}`,
+    );
     return jsonLines(stdout).filter(({ action }) => action);
   }
 

@@ -57,6 +57,7 @@ import {
   type UnpackSettings,
   withTimelines,
 } from './recovered-snapshot.js';
+import { archivesOf } from './stored-files.js';
 import { recordDrillFailure, recordVerification, verifyBackup } from './verify-backup.js';
 
 /*
@@ -218,8 +219,18 @@ function* uncheckedParts(
   targets: readonly BackupTarget[],
   { all, state = {} }: CheckOptions,
 ): Generator<Shortfall> {
-  const { inventory, isNamed } = targets[0] ?? {};
-  if (inventory === undefined || isNamed || all || !isLatest(state)) return;
+  const { inventory, isNamed, manifest } = targets.at(-1) ?? {};
+  if (inventory === undefined || manifest === undefined || manifest instanceof Error) return;
+  // What an earlier backup lacks cannot be added any more, so only the last one counts.
+  const latest = new Map(archivesOf(inventory, [{ manifest }]).map((each) => [each.node, each]));
+  for (const { node, isComplete } of latest.values()) {
+    if (isComplete) continue;
+    yield {
+      kind: 'left-out',
+      text: `${manifest.name} lacks files of ${node} that could not be read`,
+    };
+  }
+  if (isNamed || all || !isLatest(state)) return;
   const text = clustersWarning(inventory.chains);
   if (text !== undefined) yield { kind: 'unchecked', text, hint: '--all checks all of them' };
 }

@@ -31,7 +31,6 @@ export interface FileCheckOptions {
   readonly atRestConfig?: AtRestConfig | undefined;
   /** Returns one to try if none is given or included. */
   readonly fallbackConfig?: (() => Promise<AtRestConfig>) | undefined;
-  readonly onNotice?: ((line: string) => void) | undefined;
   /** Gets what a sound backup cannot restore by itself. That is the operator's choice, not a fault. */
   readonly onLimitation?: ((note: string) => void) | undefined;
 }
@@ -77,17 +76,16 @@ export async function drilledState(
 /** Reads all archives of a backup. Yields each that fails, and the last one of each node. */
 export async function* checkArchives(
   { store, name, manifest, inventory }: BackupTarget,
-  { keys, onNotice }: FileCheckOptions,
+  { keys }: FileCheckOptions,
 ): AsyncGenerator<FileCheck> {
   if (inventory === undefined || manifest === undefined || manifest instanceof Error) return;
   const archives = archivesOf(inventory, [{ manifest }]);
   for (const archive of archives) {
-    const { node, millis, isComplete } = archive;
+    const { node, millis } = archive;
     const tree = await readArchive(store, archive, keys).catch(asProblem);
     if (tree instanceof Error) {
       yield { name, node, part: 'files', ...stateOf(tree) };
     } else if (archive === archives.findLast((each) => each.node === node)) {
-      if (!isComplete) onNotice?.(`Warning: ${name} lacks files of ${node} that could not be read`);
       yield {
         name,
         node,

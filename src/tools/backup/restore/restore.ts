@@ -4,6 +4,7 @@ import { shellWord } from '../../../base/shell-word.js';
 import type { Shortfall } from '../../../base/shortfall.js';
 import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { type AlarmName, alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
+import { recordedMismatch } from '../../files/members/recorded-mismatch.js';
 import {
   type DirectoryOptions,
   type MemberTarget,
@@ -117,8 +118,11 @@ export async function restore(
   const alarms = await warnOfAlarms(restored, options);
   if (target?.notice !== undefined) options.onNotice(target.notice);
   if (options.bumps === 'as-etcd') await warnOfMissingBump(restored, options);
-  if (!isDisposable) await warnOfLaterChanges(input, options);
-  return { ...result, members, alarms };
+  if (isDisposable) return { ...result, members, alarms };
+  await warnOfLaterChanges(input, options);
+  const hint = 'the restored data has the same damage; "etcdkit salvage" repairs what it can';
+  const damage = (await recordedMismatch(nodeFs, path, input.name)).map((at) => ({ ...at, hint }));
+  return { members, alarms, bumpRevision, shortfalls: [...result.shortfalls, ...damage] };
 }
 
 async function bumpOf(

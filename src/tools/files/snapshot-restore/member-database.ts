@@ -1,4 +1,3 @@
-import type { Logger } from '../../../base/logger.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { readImportRecord } from '../../../member/database-choice/own-database.js';
 import { BUCKETS, type Bucket, type Row, type RowBatch } from '../../../storage/backend/backend.js';
@@ -23,7 +22,6 @@ export interface MemberDatabaseOptions {
   /** The LMDB file of a member, or a copy of it. */
   readonly from: string;
   readonly to: string;
-  readonly logger: Logger;
   readonly format: 'etcdkit' | 'etcd';
   /**
    * Decides which rows the restore changes, such as the list of members (`restored-rows.ts`). It
@@ -49,11 +47,6 @@ export async function restoreMemberDatabase(fs: Fs, options: MemberDatabaseOptio
       const source = new ChangedDatabase(database, changes, userKeyOf, options.onProgress);
       // A restore repairs nothing, so what was known about imported rows still holds.
       const record = await readImportRecord(fs, from);
-      if (record?.mismatch !== undefined) {
-        const text =
-          'the database does not match the WAL, and the restored one has the same damage. Use "etcdkit salvage" instead';
-        options.logger.warn(text, { reason: record.mismatch.reason });
-      }
       if (format === 'etcd') {
         await streamBboltFile(fs, to, source.buckets());
         return;

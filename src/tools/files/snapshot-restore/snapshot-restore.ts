@@ -224,7 +224,6 @@ async function restoreOwn(path: string, options: SnapshotRestoreOptions): Promis
   await restoreMemberDatabase(fs, {
     from: options.path,
     to: path,
-    logger: options.logger,
     format,
     plan: (rows, latest) => plan(rows, latest, options),
     onProgress: (read, total) => report(options, Math.min(read, total), total),
