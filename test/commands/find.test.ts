@@ -34,7 +34,7 @@ describe('ls', () => {
     ]);
     expect((await ls('--limit=1')).stderr).toContain('--limit 0 shows all');
     expect((await ls('/c')).stderr).toBe('no key begins with /c at revision 5\n');
-    expect((await ls('backup.db')).stderr).toContain("etcdkit ls '' backup.db");
+    expect((await ls('backup.db')).stderr).toMatch(/etcdkit ls .*--from backup.db/);
     expect(await ls('--rev=9')).toMatchObject({ exitCode: 1, stdout: '' });
   });
 });
@@ -64,11 +64,12 @@ describe('grep', () => {
     expect((await grep('old')).exitCode).toBe(1);
     expect(await grep('old', '--history')).toMatchObject({
       stdout: 'a@4: old 3\nb@3: old 2\nc@7: old 4\n',
-      stderr: 'versions that ended before revision 4 are compacted\n',
+      stderr: expect.stringContaining('versions that ended before revision 4 are compacted\n'),
+      exitCode: 7,
     });
   });
 
-  it('searches the fields of objects, and Secrets only if asked', async () => {
+  it('searches the fields of objects, and shows those of Secrets only if asked', async () => {
     const object = (kind: string, data: object) => JSON.stringify({ apiVersion: 'v1', kind, data });
     const { grep } = await cluster({
       '/registry/configmaps/a/b': object('ConfigMap', { f: `${'word '.repeat(30)}\nhunter2` }),
@@ -76,10 +77,13 @@ describe('grep', () => {
       '/registry/secrets/a/c': 'k8s:enc:aescbc:v1:one:hunter2',
     });
     const hidden = await grep(`hunter2|${btoa('hunter2')}`);
-    expect(hidden.stdout).toBe('/registry/configmaps/a/b: data.f: hunter2\n');
-    expect(hidden.stderr).toMatch(/^Secrets .*: 1 .*\nencrypted .*: 1 /);
+    expect(hidden.stdout).toBe(
+      '/registry/configmaps/a/b: data.f: hunter2\n/registry/secrets/a/b\n',
+    );
+    expect(hidden.stderr).toMatch(/^1 encrypted value was not searched/);
+    expect(hidden.exitCode).toBe(7);
     expect((await grep('hunter2', '--show-secrets')).stdout).toContain('data.password: hunter2');
-    expect((await grep('(word ){30}')).exitCode).toBe(0);
+    expect((await grep('(word ){30}', '/registry/configmaps/')).exitCode).toBe(0);
   });
 
   it('searches only the selected objects, also those that were deleted', async () => {
@@ -113,7 +117,7 @@ describe('grep', () => {
   ])('refuses the pattern %s', async (pattern, message) => {
     const { grep } = await cluster({ fine: 'b', slow: `${'a'.repeat(100)}!` });
     const { exitCode, stderr } = await grep(pattern);
-    expect([exitCode, stderr]).toEqual([2, expect.stringContaining(message)]);
+    expect([exitCode, stderr]).toEqual([128, expect.stringContaining(message)]);
   });
 });
 

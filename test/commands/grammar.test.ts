@@ -98,7 +98,7 @@ describe('what a user guesses from another command', () => {
       [`${history} --rev ..0`, 'above 0', 128],
       [`${history} --rev 3..4 --start-rev 2`, 'mutually exclusive', 128],
       [`${history} --rev 3..4 --since 1h`, 'mutually exclusive', 128],
-      ['diff --rev 3..4', '--rev FIRST --to SECOND', 1],
+      ['diff --rev 3..4', '--rev FIRST --to SECOND', 128],
       ['diff --rev 3 --to 4', '+blue', 1],
       ['top /neither/keys/nor/files/', '/neither/keys/nor/files', 6],
       ['top backups/', '/', 0],

@@ -137,7 +137,7 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
     ),
     notices: [
       ...notices,
-      ...completeness.texts('unconfirmed'),
+      ...completeness.texts('unconfirmed', 'lost-changes'),
       ...(source.chronology?.notes ?? []),
       ...[source.timesFailure, source.originsFailure, decoding.decryption?.firstFailure].filter(
         (text) => text !== undefined,

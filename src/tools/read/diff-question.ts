@@ -63,7 +63,8 @@ export function diffQuestion(
       const stateOf = async (source: KeySource, wanted: WantedState): Promise<SourceState> => {
         const doubts = new TimeDoubts();
         const { onEstimate } = doubts;
-        const state = await chosenStateOf(source, wanted, { ...times, onEstimate });
+        const readsLater = first === second;
+        const state = await chosenStateOf(source, wanted, { ...times, onEstimate, readsLater });
         const range = options.isOneKey ? { key: scope.key, rangeEnd: EMPTY_BYTES } : scope;
         for (const each of await doubts.shortfalls(source, { range, selection, decoding }))
           report(each);

@@ -52,6 +52,7 @@ export async function revisionsOf(
   if (until && isCompacted(until)) times.state(until);
   const after = since && (isCompacted(since) ? 1 : times.around(since, '--since').low);
   const last = until ? times.around(until, '--until').high : chronology.current;
+  if (until) await source.endAt?.(last);
   // A source with a write-ahead log or backups may know the times of revisions whose changes it
   // cannot read. If the period begins among those, `keptFrom` asks for what is left of them: the
   // last put of each key. `low` is the last revision that was certainly made before the period. If

@@ -55,6 +55,8 @@ export interface HistorySummary
   extends Readonly<Pick<HistoryReader, 'count' | 'revision' | 'compacted' | 'gaps'>> {
   /** Whether compacted changes were asked for, so that a shortfall tells of them. */
   readonly isCompactionReported: boolean;
+  /** Says how to read what came before a history without a start, if it cannot be joined. */
+  readonly earlierTimelines: readonly string[];
   /** Set if the changes before this revision were not read, see `areEnough`. */
   readonly readFrom: number | undefined;
   readonly deletedNamespaces: ObjectHistory['deletions'];
@@ -85,6 +87,8 @@ export function historyQuestion(
         report(each);
       // Whatever was opened so far was needed, if only for the times and users of the changes.
       for (const each of obstaclesOf(source)) if (each.kind === 'unread') report(each);
+      const origins = obstaclesOf(source).filter(({ kind }) => kind === 'lost-changes');
+      for (const each of compaction ? origins : []) report(each);
       const { count, revision, compacted, gaps, objects } = reader;
       const flags = options.namesTimeline && count > 0 ? await timelineFlags(source) : [];
       // The backups may have been opened only now, and may know of a restore in these revisions.
@@ -95,6 +99,7 @@ export function historyQuestion(
         compacted,
         gaps,
         isCompactionReported: compaction !== undefined,
+        earlierTimelines: compaction ? [] : origins.map(({ text }) => text),
         readFrom: isCut ? span.from : undefined,
         restores: restoresIn(source, { from: span.from, to: revision }),
         timelineFlags: flags,

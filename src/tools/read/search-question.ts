@@ -8,7 +8,7 @@ import { shownKey } from '../../base/shown-key.js';
 import { matchesContent } from '../decoding/content-match.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { nothingSelected, requireKnownKinds } from '../decoding/selection-matches.js';
-import { hasLog, isJoined } from '../sources/abilities.js';
+import { hasLog, isJoined, obstaclesOf } from '../sources/abilities.js';
 import { lossesIn, spanText } from '../sources/gaps.js';
 import { selectKeys } from '../sources/selected-objects.js';
 import {
@@ -90,6 +90,8 @@ export function searchQuestion(
       }
       const lost = searchesHistory ? lostVersions(await source.revisions(), from, revision) : [];
       for (const text of lost) report({ kind: 'lost-changes', text });
+      const origins = obstaclesOf(source).filter(({ kind }) => kind === 'lost-changes');
+      for (const each of lost.length > 0 ? origins : []) report(each);
       const estimates = await doubts.shortfalls(source, { range, selection, decoding });
       for (const each of [...unsearched.shortfalls(), ...estimates]) report(each);
       const unmatched = selected?.unmatchedText();

@@ -116,7 +116,8 @@ export interface JoinedSource extends ExtensibleSource {
   placeAt(revision: number | undefined): Promise<string | undefined>;
   /**
    * Returns the places and backups that have been left out. Those that a read has missed are among
-   * the shortfalls too.
+   * the shortfalls too. The kind `lost-changes` is for an earlier timeline that cannot be joined,
+   * which matters only to a caller that has asked for compacted revisions.
    */
   obstacles(): Shortfall[];
   /** Those of its shortfalls that doubt only whether one place continues the history of another. */

@@ -19,6 +19,11 @@ export interface CheckedSource {
    * further shortfalls.
    */
   checked(): Promise<void>;
+  /**
+   * Says that the answer depends on no later revision. If the source has a later one, it then does
+   * not matter that it may lack its last changes.
+   */
+  endAt?(revision: number): Promise<void>;
 }
 
 /** How complete an answer is. */
@@ -90,6 +95,7 @@ export async function requireLastChanges(
   source: CheckedSource & { revisions(): Promise<{ readonly current: number }> },
   reached = Number.POSITIVE_INFINITY,
 ): Promise<void> {
+  await source.endAt?.(reached);
   const [text] = Completeness.soFar(source).texts('stale-database');
   if (text === undefined) return;
   const { current } = await source.revisions();

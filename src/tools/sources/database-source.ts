@@ -117,6 +117,10 @@ export class DatabaseSource implements UnsortedSource {
     return this.lag === undefined ? damage : [...damage, this.lag];
   }
 
+  async endAt(revision: number): Promise<void> {
+    if (this.lag !== undefined && revision < (await this.revisions()).current) this.lag = undefined;
+  }
+
   async checked(): Promise<void> {
     await this.#hashCheck;
   }

@@ -127,6 +127,10 @@ export class LogSource implements LoggedSource, UnsortedSource {
     return found;
   }
 
+  async endAt(revision: number): Promise<void> {
+    await this.database?.endAt(revision);
+  }
+
   async checked(): Promise<void> {
     await this.database?.checked();
   }

@@ -46,8 +46,8 @@ describe('the backups of a context', () => {
       expect(await run(line), line).toMatchObject({ stderr: '', exitCode: 0 });
     expect(await run('history /k --summary')).toMatchObject({
       stdout: expect.stringContaining('those before revision 5 are compacted'),
-      stderr: expect.stringContaining(`Warning: ${backups} is left out`),
-      exitCode: 0,
+      stderr: expect.stringContaining(`${backups} is left out`),
+      exitCode: 7,
     });
     await output(run('revert --rev=4 --yes'), 1);
     expect((await run(`revert --rev=6 --yes --from=${backups}`)).exitCode).not.toBe(0);
@@ -77,10 +77,11 @@ describe('the backups of a context', () => {
     await writeFile((await files('.db.gz'))[at] ?? '', 'damaged');
     const { stdout, stderr, exitCode } = await run('history / --prefix --fields');
     const [from, to] = [2 * at + 2, 2 * at + 3];
-    expect([exitCode, stderr]).toEqual([0, expect.stringMatching(/left out.*is damaged/)]);
+    expect([exitCode, stderr]).toEqual([7, expect.stringMatching(/left out.*is damaged/)]);
     expect(stdout).toContain(`net of revisions ${from}..${to}  changed /k`);
-    expect(stdout).toContain(`revisions ${from} to ${to} are in no backup\n6 changes`);
-    expect(await output(run('history /none --prefix'))).toContain('no change is known');
+    expect(stderr).toContain(`revisions ${from} to ${to} are in no backup\n`);
+    expect(stdout).toContain('\n6 changes');
+    expect(await output(run('history /none --prefix'), 7)).toContain('no change is known');
     expect(await output(run('history /none --prefix --end-rev=3'))).toContain('no changes');
     await output(run(`revert --rev=${from} --overwrite --yes`), 1);
     expect(await output(run('get /k'))).toBe('/k\nsix\n');
@@ -95,7 +96,7 @@ describe('the backups of a context', () => {
     const file = (await files('.log.gz')).find((name) => name.includes('3-0000000003_')) ?? '';
     await (fault === 'lost' ? rm(file) : writeFile(file, 'damaged'));
     const { stdout, stderr } = await run('history /k --summary');
-    expect(stderr).toMatch(/^Warning: .*(is damaged|are missing)/);
+    expect(stderr).toMatch(/is damaged|are missing/);
     expect(stdout).toMatch(/^revision 2: created.*\nrevision 4: .*net of revisions 3..5\n/);
   });
 
@@ -120,7 +121,7 @@ describe('the backups of a context', () => {
     await cluster.client.kv.compact({ revision: 3, physical: true });
     expect(await output(run('history /none --prefix'))).toBe('no changes up to revision 3\n');
     await writeFile((await files('.db.gz'))[0] ?? '', 'damaged');
-    expect(await output(run('history /app/ --prefix'))).toBe(
+    expect(await output(run('history /app/ --prefix'), 7)).toBe(
       'no change is known up to revision 3; those before revision 3 are compacted\n',
     );
   });
@@ -158,10 +159,10 @@ describe('the backups of a context', () => {
     await cluster.del('/k');
     await cluster.compact();
     expect(
-      await output(run(`history --since=${new Date().toISOString()} --from=${backups}`)),
+      await output(run(`history --since=${new Date().toISOString()} --from=${backups}`), 7),
     ).toContain('no change is known');
-    expect(await output(run('history /k --start-rev=3'))).toContain(
-      'was deleted then\nno change is known',
+    expect(await output(run('history /k --start-rev=3'), 7)).toContain(
+      'was deleted within revisions 4 to 7\nno change is known',
     );
     expect((await run('revert /short --yes')).stderr).toContain(
       'the history has a gap at revisions 4 to 7',
@@ -235,7 +236,7 @@ it('snapshots of two clusters are not joined, even if their keys would fit', asy
   }
   const joined = (other: string) => run(`history /k --from=${home}/a1.db --from=${home}/${other}`);
   expect((await joined('b2.db')).stderr).toContain('they have no member in common');
-  expect(await output(joined('a2.db'))).toContain('+a\n');
+  expect(await output(joined('a2.db'), 7)).toContain('+a\n');
 });
 
 it('an open history follows the compactions and the new backups of its cluster', async () => {
@@ -284,13 +285,13 @@ describe('get', () => {
     }
   });
 
-  it('warns if the end of its range is a source, except as etcdctl', async () => {
+  it('refuses a source as the end of its range, except as etcdctl', async () => {
     const { home, run, cluster, backups, store } = await start();
     await store('before');
     await cluster.save(join(home, 'file'));
     await cluster.put('/k', 'after');
     for (const source of [join(home, 'file'), backups]) {
-      const advice = /write (--from .*)/.exec((await run(`get /k ${source}`)).stderr)?.[1];
+      const advice = /etcdkit get .*(--from .*)/.exec((await run(`get /k ${source}`)).stderr)?.[1];
       expect(await output(run(`get /k ${advice?.replaceAll("'", '')}`))).toBe('/k\nbefore\n');
       expect((await runCommand(Get, ['/k', source, cluster.endpoints])).stderr).toBe('');
     }

@@ -68,18 +68,21 @@ const DAMAGES = {
   'snapshot changed': ({ last }) => changeValue(last),
 } satisfies Record<string, (files: Files) => Promise<void>>;
 
-/** The exit codes for the damages, in their order. */
+/**
+ * The exit codes for the damages, in their order. The second backup has all the history of the
+ * first. Nothing tells when the first key was written, so `--since` is always in doubt.
+ */
 const COMMANDS: Record<string, string> = {
   'get /a/ --prefix SOURCE': '0 0 1 1 1 1 1 1',
   'get /a/ --prefix --from=FIRST SOURCE': '0 0 1 1 1 1 1 1',
-  'get /a/ --prefix --since=1h STORE': '0 0 1 1 1 1 1 0',
+  'get /a/ --prefix --since=1h STORE': '7 7 1 1 1 1 1 7',
   'get /a/ --prefix --rev=2 --from=FIRST STORE': '0 0 0 0 0 0 0 0',
   'ls /a/ SOURCE': '0 0 1 1 1 1 1 1',
-  'ls /a/ --since=1h STORE': '0 0 1 1 1 1 1 0',
+  'ls /a/ --since=1h STORE': '7 7 1 1 1 1 1 7',
   'holders --from=FIRST SOURCE': '0 0 1 1 1 1 1 1',
   'grep v SOURCE': '0 0 2 2 2 2 2 2',
-  'grep v --history SOURCE': '0 2 2 2 2 2 2 2',
-  'history /a/ --prefix SOURCE': '0 1 1 1 1 1 1 1',
+  'grep v --history SOURCE': '0 0 2 2 2 2 2 2',
+  'history /a/ --prefix SOURCE': '0 0 1 1 1 1 1 1',
   'diff /a/ --prefix --from=FIRST SOURCE --to=ENDPOINT': '0 0 2 2 2 2 2 2',
   'undelete /a/gone --dry-run --from=FIRST SOURCE': '0 0 1 1 1 1 1 1',
   'cp /a/ /b/ --prefix --dry-run --from=FIRST SOURCE': '0 0 7 7 7 7 1 1',
@@ -129,7 +132,7 @@ it.each(Object.entries(COMMANDS))('%s', async (line, codes) => {
     const answer = stdout.replaceAll(store, 'STORE');
     sound ??= answer;
     found.push(exitCode);
-    if (exitCode === 0) expect.soft(answer, name).toBe(sound);
+    if (exitCode === found[0]) expect.soft(answer, name).toBe(sound);
     else expect.soft(stderr, name).toMatch(/is damaged|(is|are) missing|no manifest/);
   }
   expect(found.join(' ')).toBe(codes);
@@ -167,7 +170,7 @@ describe.each(Object.keys(DAMAGES))('with the damage "%s"', (name) => {
     ]).toEqual([
       isStateRight ? 3 : 'refused',
       isStateRight ? 0 : 'refused',
-      name === 'none' ? 5 : 'refused',
+      isStateRight ? 5 : 'refused',
     ]);
   });
 

@@ -46,16 +46,21 @@ describe('the history in a directory of backups', () => {
     const all = await history('--from', backups);
     expect(revisions(all)).toEqual([2, 3, 5, 7]);
     expect(all.stdout).toContain(
-      'revisions 4 to 6 are in no backup\nrevisions 8 to 9 are in no backup; the key was deleted then\n4 changes up to revision 9\n',
+      'the key was deleted within revisions 8 to 9\n4 changes up to revision 9\n',
     );
+    expect([all.exitCode, all.stderr]).toEqual([
+      7,
+      expect.stringContaining('the changes of revisions 8 to 9 are in no backup'),
+    ]);
     const { stdout } = await history(backups, '-w=jsonl');
     expect(JSON.parse(stdout.trim().split('\n').at(-1) ?? '').summary.gaps).toEqual([
       { from: 4, to: 6 },
       { from: 8, to: 9, deleted: true },
     ]);
-    expect((await history(backups, '--start-rev=4', '--end-rev=4')).stdout).toBe(
-      'revision 4 is in no backup\nno changes up to revision 4\n',
-    );
+    expect(await history(backups, '--start-rev=4', '--end-rev=4')).toMatchObject({
+      stdout: 'no changes up to revision 4\n',
+      stderr: expect.stringContaining('the changes of revision 4 are in no backup'),
+    });
     expect(revisions(await history(backups, '--limit=3'))).toEqual([3, 5, 7]);
     expect(revisions(await history(backups, '--from=3', '--to=5'))).toEqual([3, 5]);
     const range = ['--start-rev=3', '--end-rev=5'];

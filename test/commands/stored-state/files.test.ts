@@ -64,10 +64,10 @@ describe('members, leases, alarms and users with --from', () => {
     );
   });
 
-  it('warn of an uncommitted request only if it concerns the answer', async () => {
+  it('fail for an uncommitted request only if it concerns the answer', async () => {
     const { path } = await member({ voters: 3, applied: 13, commit: 15 });
     const result = await users(path);
-    expect(result).toMatchObject({ stdout: 'alice\nbobby\n', ...saying('may be uncommitted', 0) });
+    expect(result).toMatchObject({ stdout: 'alice\nbobby\n', ...saying('may be uncommitted', 7) });
     const [, advice = ''] = /"etcdkit (.*)"/.exec(result.stderr) ?? [];
     expect((await etcdkit(advice)).stdout).toContain('carol');
     expect((await etcdkit('member list --from', path)).stderr).toBe('');
@@ -102,14 +102,14 @@ describe('members, leases, alarms and users with --from', () => {
     await cp((await member()).database, database);
     expect(await users(path)).toMatchObject(saying('another cluster', 7));
     await cp((await member({ applied: 12 })).database, database);
-    expect(await users(path)).toMatchObject(saying('another cluster', 0));
+    expect(await users(path)).toMatchObject(saying('another cluster', 7));
   });
 
   it('ask for a WAL that is elsewhere', async () => {
     const { path, log, database } = await member({ applied: 12 });
-    expect(await users(database)).toMatchObject(saying('lacks later changes', 0));
+    expect(await users(database)).toEqual(sure('alice\n'));
     await rename(dirname(log), `${path}.log`);
-    expect(await users(path)).toMatchObject({ stdout: 'alice\n', ...saying('--wal-dir', 0) });
+    expect(await users(path)).toMatchObject({ stdout: 'alice\n', ...saying('--wal-dir', 7) });
     expect(await users(path, `--wal-dir=${path}.log`)).toEqual(sure(ALL));
   });
 
@@ -159,9 +159,9 @@ describe('members, leases, alarms and users with --from', () => {
       saying('unknown, and shown as 0', 0),
     );
     expect((await users(backups)).stderr).not.toContain('Warning');
-    expect(await users(backups, '--rev=2')).toMatchObject(saying('different at revision 2', 0));
+    expect(await users(backups, '--rev=2')).toMatchObject(saying('different at revision 2', 7));
     expect(await etcdkit('lease list --rev=2 --from', backups)).toMatchObject(
-      saying('without keys', 0),
+      saying('without keys', 7),
     );
     expect(await contents(root)).toEqual(before);
 

@@ -6,7 +6,8 @@ import { describe, expect, it } from 'vitest';
 import { decodeManifest, encodeManifest } from '../../../src/tools/backup/manifest.js';
 import { jsonLines, Site } from './site.js';
 
-const UNPROVEN = /^Warning: cannot confirm that the later history continues from revision 4\./m;
+const UNPROVEN = /^cannot confirm that the later history continues from revision 4\./m;
+const UNCONFIRMED = { stderr: expect.stringMatching(UNPROVEN), exitCode: 7 };
 
 /** Revision 4 is stored, and is the last one. */
 async function backedUp(isEncrypted: boolean): Promise<Site> {
@@ -60,10 +61,10 @@ describe.each([false, true])('(public key: %s)', (isEncrypted) => {
     const site = await backedUp(isEncrypted);
     await site.restore('--rev=3');
     await overwriteAndCompact(site, '/k');
-    for (const line of READS) expect((await site.run(line)).stderr, line).toMatch(UNPROVEN);
+    for (const line of READS) expect(await site.run(line), line).toMatchObject(UNCONFIRMED);
     await site.backUp();
     for (const line of [...READS, 'history /k --from=STORE'])
-      expect((await site.run(line)).stderr, line).toMatch(UNPROVEN);
+      expect(await site.run(line), line).toMatchObject(UNCONFIRMED);
   });
 
   it('a put at a revision that the previous backup had compacted shows a restore', async () => {
@@ -98,7 +99,7 @@ describe.each([false, true])('(public key: %s)', (isEncrypted) => {
     expect(await timelinesOfBackups(site)).toEqual([1, 1]);
   });
 
-  it('no read warns if the last stored change is still in the cluster', async () => {
+  it('no read doubts if the last stored change is still in the cluster', async () => {
     const site = await backedUp(isEncrypted);
     await overwriteAndCompact(site, '/other');
     for (const line of READS) expect((await site.succeed(line)).stderr).not.toContain('Warning');
@@ -115,14 +116,14 @@ describe.each([false, true])('(public key: %s)', (isEncrypted) => {
     const compared = await site.succeed(line);
     expect(compared.stderr).not.toContain('Warning');
     await removeSampledRows(site);
-    const { stdout, stderr } = await site.succeed(line);
-    expect(stdout).toBe(compared.stdout);
+    const { stdout, stderr, exitCode } = await site.run(line);
+    expect([stdout, exitCode]).toEqual([compared.stdout, 7]);
     expect(stderr).toContain(
       'cannot confirm that the later history continues from revisions 2 to 4',
     );
   });
 
-  it('regular backups stay on their timeline, and only unproven revisions get a warning', async () => {
+  it('regular backups stay on their timeline, and only unproven revisions are in doubt', async () => {
     const site = await backedUp(isEncrypted);
     for (let left = 3; left > 0; left--) {
       await overwriteAndCompact(site, '/k');
@@ -139,7 +140,7 @@ describe.each([false, true])('(public key: %s)', (isEncrypted) => {
     ]) {
       expect((await site.succeed(line)).stderr, line).not.toContain('Warning');
     }
-    const { stderr } = await site.succeed('history /k --context=prod');
-    expect(stderr.match(/Warning/g)).toHaveLength(1);
+    const { stderr } = await site.run('history /k --context=prod');
+    expect(stderr.match(/cannot confirm/g)).toHaveLength(1);
   });
 });

@@ -57,6 +57,10 @@ describe.skipIf(!hasRealEtcd)('a data directory whose WAL lies elsewhere', () =>
     for (const accepted of [[`--from=${database}`], [from, '--rev=2']])
       expect(await get(...accepted)).toEqual({ stdout: 'db1\n', stderr: '', exitCode: 0 });
 
+    const walGrep = async (key: string) =>
+      (await run(['wal', 'grep', dataDir, key, ...flags])).exitCode;
+    expect([await walGrep('/primary'), await walGrep('other.wla')]).toEqual([0, 2]);
+
     const source = await openSource(dataDir);
     onTestFinished(() => source.close());
     const readAll = async () => {

@@ -41,6 +41,8 @@ export interface Extent {
 }
 
 export interface GrowingLineage extends Lineage {
+  /** Set once a read has gone back to a timeline whose parent is not known. Says how to read on. */
+  readonly unknownOrigin: string | undefined;
   /** Adds the ancestors that have the history from a revision on, and returns their extents. */
   reachBack(revision: number): Promise<readonly Extent[]>;
 }

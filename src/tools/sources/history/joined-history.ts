@@ -105,7 +105,15 @@ export class JoinedHistory implements JoinedSource {
   }
 
   obstacles(): Shortfall[] {
-    return this.#known.obstacles;
+    const { obstacles, lineages } = this.#known;
+    const origins = lineages.flatMap(({ unknownOrigin: text }): Shortfall[] =>
+      text === undefined ? [] : [{ kind: 'lost-changes', text }],
+    );
+    return [...obstacles, ...origins];
+  }
+
+  async endAt(revision: number): Promise<void> {
+    for (const source of this.#known.sources) await source.endAt?.(revision);
   }
 
   /** Whether a read has wanted more than the places have. Only then can an obstacle matter. */

@@ -5,7 +5,6 @@ import { backupError } from '../../backup/backup-error.js';
 import { lossOf } from '../../backup/reading/chain-reader.js';
 import { extendTo } from '../abilities.js';
 import { spanText } from '../gaps.js';
-import type { Lineage } from '../lineage.js';
 import { OtherHistoryError } from '../net-changes.js';
 import type { KeySource, RevisionSpan, SourceRange, SourceRevisions } from '../source.js';
 import {
@@ -15,6 +14,7 @@ import {
   type ExtentGroup,
   extentAt,
   extentOf,
+  type GrowingLineage,
   lastOf,
   type Place,
   unprovenSpans,
@@ -78,6 +78,9 @@ export class KnownExtents {
   readonly #leftOut = new Map<string, Shortfall>();
   /** The unproven revisions, once some of them have been read. */
   #readUnproven: RevisionSpan | undefined;
+  /** The first join before which unproven revisions were read, and the last revision read. */
+  #firstDoubtfulJoin = Number.POSITIVE_INFINITY;
+  #lastRead = 0;
   /**
    * Places that are no longer in use, because they were opened anew or have turned out to be of
    * another history. They are not closed yet, because running reads may still use them.
@@ -107,7 +110,7 @@ export class KnownExtents {
   }
 
   /** The timelines of the open stores. */
-  get lineages(): Lineage[] {
+  get lineages(): GrowingLineage[] {
     return this.open.flatMap(({ group, extents }) => (extents.length > 0 && group.lineage) || []);
   }
 
@@ -126,7 +129,9 @@ export class KnownExtents {
 
   /** Has a shortfall if revisions were read that a restore may have discarded. */
   get doubts(): Shortfall[] {
-    if (this.#readUnproven === undefined) return [];
+    // Files that are read only up to a join say nothing about the history after it.
+    const isJoinUsed = this.live !== undefined || this.#lastRead > this.#firstDoubtfulJoin;
+    if (this.#readUnproven === undefined || !isJoinUsed) return [];
     const text = `cannot confirm that the later history continues from ${spanText(this.#readUnproven)}. No restore is known since then; if there was one, the result may include data that it discarded`;
     const hint = 'the file of one backup, as the only --from, is read without that doubt';
     return [{ kind: 'unconfirmed', text, hint }];
@@ -215,7 +220,10 @@ export class KnownExtents {
   /** Call it before revisions are read from a place. */
   noteRead(read: RevisionSpan): void {
     const spans = this.#unproven;
-    if (!spans.some(({ from, to }) => from <= read.to && read.from <= to)) return;
+    const joins = spans.flatMap(({ from, to }) => (from <= read.to && read.from <= to ? to : []));
+    this.#lastRead = Math.max(this.#lastRead, read.to);
+    if (joins.length === 0) return;
+    this.#firstDoubtfulJoin = Math.min(this.#firstDoubtfulJoin, ...joins);
     this.#readUnproven = {
       from: Math.min(...spans.map(({ from }) => from)),
       to: Math.max(...spans.map(({ to }) => to)),

@@ -34,9 +34,10 @@ interface Part {
 export class StoredLineage implements ExtentGroup, GrowingLineage {
   readonly lineage: GrowingLineage = this;
   readonly number: number;
-  shortfalls: readonly Shortfall[];
+  readonly shortfalls: readonly Shortfall[];
   extents: readonly Extent[];
   restores: readonly Restore[] = [];
+  unknownOrigin: string | undefined;
   readonly #store: StoreReader;
   /** Newest first. */
   readonly #parts: [Part, ...Part[]];
@@ -100,8 +101,7 @@ export class StoredLineage implements ExtentGroup, GrowingLineage {
   async #addParent(child: Part): Promise<void> {
     const origin = await this.#store.originOf(child.timeline.number);
     if (origin.kind === 'unknown') {
-      const text = `the history begins with timeline ${child.timeline.number}: ${origin.reason}; --from=${shellWord(this.#store.location)} --timeline=${origin.previous} reads the one before`;
-      this.shortfalls = [...this.shortfalls, { kind: 'unusable-backup', text }];
+      this.unknownOrigin = `the history begins with timeline ${child.timeline.number}: ${origin.reason}; --from=${shellWord(this.#store.location)} --timeline=${origin.previous} reads the one before`;
     }
     this.#isAtRoot = origin.kind !== 'branch';
     if (origin.kind !== 'branch') return;

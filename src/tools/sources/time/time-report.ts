@@ -34,6 +34,8 @@ export interface TimeOptions extends TimesRequest {
    * @param flag the end of a period that was estimated; undefined for the time of a state
    */
   readonly onEstimate?: ((choice: RevisionChoice, flag?: string) => void) | undefined;
+  /** Whether the caller also reads another state of the source, which may be a later one. */
+  readonly readsLater?: boolean | undefined;
   /**
    * Whether the caller changes keys. The user is then told the revision even if it is exact, and a
    * state that may be out of date is refused.
@@ -122,6 +124,7 @@ export class TimeReport {
   async actualState(source: KeySource, moment: Moment): Promise<number> {
     const revision = this.state(moment);
     if (isJoined(source)) await source.requireNotDropped(moment.millis, revision);
+    if (!this.#options.readsLater) await source.endAt?.(this.chooser.around(moment).high);
     return revision;
   }
 
