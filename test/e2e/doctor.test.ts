@@ -152,7 +152,8 @@ describe('a cluster of three', () => {
   async function untilHealthy(): Promise<void> {
     let last: Diagnosis | undefined;
     await until('the doctor finds nothing', async () => {
-      last = await shell.diagnose(endpoint);
+      // An earlier test has slowed a disk, and an idle member does not show that this is over.
+      last = await shell.diagnose(endpoint, '--skip=latency');
       return last.healthy;
     }).catch((error: Error) => {
       throw new Error(`${error.message}: ${JSON.stringify(last)}`);

@@ -82,13 +82,13 @@ export const OUTCOMES: readonly Outcome[] = [
     undelete: '/app/ --from=SNAPSHOT',
   }),
   ...rows('lost-data', { salvage: 'NO_WAL --to=OUT' }),
-  ...rows('unchecked', { doctor: 'NO_WAL' }),
   ...rows(
     'damaged-file',
     {
       'backup run': '--from=DAMAGED --to=OUT',
       'backup verify': 'LOST_END',
       'db verify': 'DAMAGED',
+      doctor: 'TORN_WAL',
       export: 'TORN_WAL OUT',
       'pick-survivor': 'TORN_WAL',
       verify: 'TORN_WAL',
@@ -108,7 +108,8 @@ export const WITHOUT_ROW: Readonly<Record<string, string>> = {
     'bbolt buckets, bbolt check, bbolt compact, bbolt dump, bbolt get, bbolt info, bbolt inspect, bbolt keys, bbolt page, bbolt page-item, bbolt pages, bbolt stats, bbolt surgery clear-page, bbolt surgery clear-page-elements, bbolt surgery copy-page, bbolt surgery freelist abandon, bbolt surgery freelist rebuild, bbolt surgery meta update, bbolt surgery meta validate, bbolt surgery revert-meta-page, dump-db hash, dump-db iterate-bucket, dump-db list-bucket, dump-db scan-keys, migrate',
   'it asks or maintains running members, and fails if one of its requests fails':
     'conformance, dump-metrics, endpoint clients, fault, maintain defrag, maintain recover-space, promote, wait',
-  'it passes on requests or commands, with their outcomes': 'batch, gateway start, grpc-proxy start',
+  'it passes on requests or commands, with their outcomes':
+    'batch, gateway start, grpc-proxy start',
 };
 
 /** The commands whose shortfall needs a second process or a signal, and the test that stages it. */

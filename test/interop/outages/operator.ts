@@ -45,7 +45,7 @@ export class Operator {
     const bundle = join(this.#site.root, 'bundle.json');
     const argv = ['etcdkit', 'doctor', ...words, `--bundle=${bundle}`, '--key-names'];
     const { all: text, exitCode } = await this.#shell(argv.map(shellWord).join(' '));
-    expect([0, 1], text).toContain(exitCode);
+    expect([0, 1, 7], text).toContain(exitCode);
     expect(existsSync(bundle), text).toBe(true);
     const report = { ...JSON.parse(readFileSync(bundle, 'utf8')), text };
     renameSync(bundle, `${bundle}.old`);

@@ -82,7 +82,7 @@ export function backfill(directory: string, targets: readonly Target[]): string 
 /** Runs `doctor`. `all` is everything that it has printed or written. */
 export async function doctor(argv: readonly string[], environment: Record<string, string> = {}) {
   const file = join(await tempDir(), 'bundle.json');
-  writeFileSync(file, '{}');
+  writeFileSync(file, '{"doctor":1}');
   const options = { program: 'etcdkit', environment } as const;
   const result = await runCommand(Doctor, [...argv, `--bundle=${file}`], options);
   const bundle = readFileSync(file, 'utf8');

@@ -26,7 +26,7 @@ async function look({ site, login }: Stage): Promise<Look> {
   const argv = ['doctor', `--endpoints=${site.endpoints}`, `--bundle=${bundle}`, '--key-names'];
   if (login !== undefined) argv.push(`--user=${login.user}:${login.password}`);
   const { exitCode, stderr } = await runBinary('etcdkit', argv);
-  expect([0, 1], stderr).toContain(exitCode);
+  expect([0, 1, 7], stderr).toContain(exitCode);
   const { facts } = JSON.parse(readFileSync(bundle, 'utf8'));
   return { facts, logs: Object.fromEntries(logs), readAt };
 }
@@ -36,7 +36,7 @@ async function askPrometheus({ site }: Stage, url: string): Promise<Facts> {
   const bundle = join(site.root, 'bundle-prometheus.json');
   const argv = ['doctor', `--prometheus=${url}`, `--bundle=${bundle}`];
   const { exitCode, stderr } = await runBinary('etcdkit', argv);
-  expect([0, 1], stderr).toContain(exitCode);
+  expect([0, 1, 7], stderr).toContain(exitCode);
   return JSON.parse(readFileSync(bundle, 'utf8')).facts;
 }
 

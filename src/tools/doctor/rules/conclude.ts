@@ -285,7 +285,8 @@ function certificates(facts: Facts): Outcome {
   }
   const days = [...servers, ...peerPorts].flatMap(({ certificate }) => certificate?.daysLeft ?? []);
   if (days.length === 0) return { state: 'not-applicable', detail: 'the members use no TLS' };
-  for (const { url, flaw, trust } of peerPorts) {
+  // A single member has no peer that could refuse its certificate.
+  for (const { url, flaw, trust } of members.length > 1 ? peerPorts : []) {
     const reason = (flaw ?? trust?.flaw)?.reason;
     if (reason !== undefined) return notChecked(`that of ${url} may be refused: ${reason}`);
   }
