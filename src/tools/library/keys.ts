@@ -90,7 +90,7 @@ export async function* history(
     const before = compacted >= start ? [{ from: start, to: compacted }] : [];
     for (const gap of [...before, ...gaps]) onGap?.(gap.from, gap.to);
     const others = completeness.shortfalls.filter(({ kind }) => kind !== 'lost-changes');
-    requireCurrent(new Completeness(others), request);
+    requireCurrent(new Completeness(others));
     completeness.refuse('unusable-backup');
     // Without `from`, the caller has asked for the history from its oldest revision on.
     const unaccepted = onGap ? [] : [...(from > 0 ? before : []), ...gaps];
@@ -141,7 +141,7 @@ export async function* diff(
     const reading = read([left.source, right.source], question);
     for await (const batch of reading)
       yield* batch.map(({ key, before, after }) => ({ key, before, after }));
-    requireCurrent((await reading.result()).completeness, left.request);
+    requireCurrent((await reading.result()).completeness);
   } catch (error) {
     throw exportedError(left.opened.named(right.opened.named(error)), signal);
   }

@@ -63,7 +63,7 @@ export function partsOf(source: Source): SourceParts {
  * Is called after keys or changes have been read.
  * @throws ShortfallError if the answer may be wrong, incomplete or out of date
  */
-export function requireCurrent({ shortfalls }: Completeness, _request?: unknown): void {
+export function requireCurrent({ shortfalls }: Completeness): void {
   requireNoShortfall(shortfalls);
 }
 
