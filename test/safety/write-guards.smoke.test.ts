@@ -123,10 +123,11 @@ it('maintain compacts only with --yes, and not in a dry run', async () => {
   await change('a/k=1', 'a/k=2');
   const readPast = () => client.kv.range({ key: 'a/k', revision: 2 });
   const line = `maintain recover-space --endpoints=${endpoint}`;
-  for (const flags of ['', '-w=json', '--yes --dry-run', '--yes --dry-run -w=json']) {
+  for (const flags of ['', '-w=json'])
+    expectRefusal(await run(`${line} ${flags}`), 'nothing was changed');
+  for (const flags of ['--yes --dry-run', '--yes --dry-run -w=json'])
     await succeed(`${line} ${flags}`);
-    await readPast();
-  }
+  await readPast();
   await succeed(`${line} --yes`);
   await expect(readPast()).rejects.toThrow('compacted');
 });
