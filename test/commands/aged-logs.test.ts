@@ -199,7 +199,7 @@ describe.each(sampled(CASES, 5))('the log of %s (%s)', (server, shape) => {
     const anonymous = record.changes.map((change) => ({ ...change, user: '' }));
     const allowed = [...textsOf(inLog), ...(shape === 'cluster' ? textsOf(anonymous) : [])];
     expect(allowed).toEqual(expect.arrayContaining(logged.texts));
-    expect(logged.exitCode, logged.stderr).toBe(shape === 'cluster' ? 7 : 0);
+    expect(logged.exitCode, logged.stderr).toBe(shape === 'whole' ? 0 : 7);
   });
 
   it('has the times of its changes only if etcdkit has written it', async () => {
@@ -236,10 +236,14 @@ describe.each(sampled(CASES, 5))('the log of %s (%s)', (server, shape) => {
       const { endpoint, keys } = await emptyCluster();
       const flags = [`--endpoints=${endpoint}`, `--rev=${revision}`, '--from', ...source];
       const { exitCode, stderr } = await runCommand(Undelete, [prefix, ...flags]);
-      expect(await keys()).toEqual(expected);
       // Only a whole log shows that the prefix had no other keys.
       expect(exitCode).toBe(shape === 'whole' ? 0 : 7);
-      if (shape !== 'whole') expect(stderr).toMatch(/may be missing|does not show every change/);
+      if (shape !== 'whole') {
+        expect(stderr).toMatch(/may be missing|does not show every change/);
+        expect(await keys()).toEqual([]);
+        await runCommand(Undelete, [prefix, ...flags, '--allow-incomplete']);
+      }
+      expect(await keys()).toEqual(expected);
     }
   });
 
@@ -284,7 +288,7 @@ describe('a log with faults', () => {
       [DumpLogs, ['--start-index=1', data], last?.value],
       [DumpLogs, ['--raw', data], last?.value],
       [WalStat, [data], '/app/6/'],
-      [WalReplay, [data, `--to=${endpoint}`, '--speed=max'], 'requests in'],
+      [WalReplay, [data, `--to=${endpoint}`, '--dry-run'], 'would be sent'],
       [History, [last?.key ?? '', data], 'by bob'],
     ] as const;
     for (const [command, argv, shown] of runs) {
@@ -294,6 +298,8 @@ describe('a log with faults', () => {
       expect(stderr).toContain(`${path.slice(-37)} is damaged at offset`);
       if (argv[0] !== '--raw') expect(stderr).toMatch(/^entr(y|ies) .* missing$/m);
     }
+    const accepted = [data, `--to=${endpoint}`, '--speed=max', '--allow-incomplete'];
+    expect((await runCommand(WalReplay, accepted)).stdout).toContain('requests in');
     expect((await runCommand(WalGrep, [data, '--key=nothing'])).exitCode).toBe(7);
     expect(await runCommand(WalGrep, [data, '--end-index=30'])).toMatchObject({
       stderr: '',

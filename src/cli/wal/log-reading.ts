@@ -122,10 +122,6 @@ export class LogDisplay {
     this.#terminal.error(text);
   }
 
-  tellLimits({ faults, notes }: LogLimits): void {
-    for (const line of [...notes, ...faults]) this.tell(`${line}\n`);
-  }
-
   /**
    * Tells the user what the log lacks.
    * @throws ShortfallError if damage has made the result incomplete
