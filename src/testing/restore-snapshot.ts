@@ -18,7 +18,7 @@ import {
   restoreSnapshot,
   writeRestoredLog,
 } from '../tools/files/snapshot-restore/snapshot-restore.js';
-import { memberState } from '../tools/replay/state/member-state.js';
+import { memberState } from '../tools/replay/latest/member-state.js';
 
 /**
  * Creates the data directory of a member from a file that `snapshot save` wrote, from a member's

@@ -1,5 +1,5 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { type MemberState, memberState } from '../../tools/replay/state/member-state.js';
+import { type MemberState, memberState } from '../../tools/replay/latest/member-state.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
 import type { ProgramName } from '../frame/catalog/programs.js';
 

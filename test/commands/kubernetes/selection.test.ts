@@ -188,7 +188,7 @@ describe('a registry with another prefix, and a deleted namespace', () => {
       await grep(kinds),
     ];
     for (const { stderr } of results) expect(stderr).toContain('unknown --kind depoy');
-    expect(results.map(({ exitCode }) => exitCode)).toEqual([128, 2, 128, 128]);
+    expect(results.map(({ exitCode }) => exitCode)).toEqual([128, 128, 128, 128]);
   });
 
   it('history, diff and wal grep decrypt, and show a Secret only if asked', async () => {

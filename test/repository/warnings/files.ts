@@ -1,5 +1,8 @@
 /** See `../warnings.test.ts`. */
 export const FILE_WARNINGS: Record<string, string[]> = {
+  'cli/sources/database-only.ts': [
+    "the WAL beside a database file has later changes: the user has named that file, which is the way to ask for the database as it is, and the member's files stay unchanged",
+  ],
   'cli/wal/raw-dump.ts': [
     'a file is ignored because its name does not end with .wal: a server ignores it too, and etcd-dump-logs prints this line',
   ],

@@ -28,7 +28,7 @@ export async function snapshotDataDirectory(
   path: string,
   scratch: string,
 ): Promise<void> {
-  const { writeMemberSnapshot } = await import('../../replay/state/member-snapshot.js');
+  const { writeMemberSnapshot } = await import('../../replay/latest/member-snapshot.js');
   let count = 0;
   const temporaryDirectory = async (): Promise<string> => {
     const directory = join(scratch, `member-${count++}`);

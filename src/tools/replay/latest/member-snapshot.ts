@@ -7,8 +7,8 @@ import { chunksOfFile } from '../../../storage/file-chunks.js';
 import { withHash } from '../../../storage/snap/snapshot-checksum.js';
 import { readDatabase } from '../../files/database/database.js';
 import { recordedMismatch } from '../../files/members/recorded-mismatch.js';
+import { writeReplayed } from '../state/replayed-file.js';
 import { type MemberStateOptions, memberState } from './member-state.js';
-import { writeReplayed } from './replayed-file.js';
 
 /**
  * Writes the latest state in a data directory to a new file, as `snapshot save` would have.
