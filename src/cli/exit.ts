@@ -82,14 +82,6 @@ export function toolFailure(error: unknown): unknown {
   return new CommandFailure(TOOL_EXIT_CODES[kind], message, { cause, hint });
 }
 
-/**
- * Returns the failure for a command that could read only a part of a write-ahead log. The command
- * has already printed which entries are missing.
- */
-export function incompleteLog(): CommandFailure {
-  return new CommandFailure(ExitCode.Incomplete, 'the result is incomplete');
-}
-
 /** Thrown to print the help page instead of running the command. */
 export class HelpRequested extends Error {
   override readonly name = 'HelpRequested';

@@ -4,24 +4,15 @@ import type { Source } from '../../tools/sources/open/open-source.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 
 /**
- * Returns the path of a source, for a command that reads a database as it is stored. A data
- * directory means its WAL too, so the user is warned if that has later changes, or is missing.
+ * Warns if a path is the database file of a member whose WAL may have later changes. A data
+ * directory needs no warning, because it is read with its WAL.
  */
-export async function databaseOnlyPath(
-  source: Source,
-  terminal: Pick<Terminal, 'error'>,
-): Promise<string> {
-  const path = await source.path();
-  if (await isDirectory(path)) await warnOfLag(source, path, terminal);
-  return path;
-}
-
-/** Warns if a path is the directory or the database of a member whose WAL may have later changes. */
 export async function warnOfLag(
   source: Source,
   path: string,
   terminal: Pick<Terminal, 'error'>,
 ): Promise<void> {
+  if (await isDirectory(path)) return;
   const { lastingLagOf, lagText } = await import('../../tools/replay/examination/database-lag.js');
   const lag = await lastingLagOf(nodeFs, path);
   const words = { path, name: source.name, readsWal: false };

@@ -29,7 +29,6 @@ import { warnOfLag } from '../../cli/sources/database-only.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState } from '../../cli/sources/source-flags.js';
 import { RpcError } from '../../protocol/proto/errors.js';
-import { isDataDirectory } from '../../tools/backup/restore/data-directory-snapshot.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
 import { restoreBackup, type WithBackup } from '../../tools/backup/restore/restore-backup.js';
 import {
@@ -88,8 +87,7 @@ export default class BackupRestore extends RestoreCommand {
       return withSource(request, async (source) => {
         if (source.backup === undefined) throw new Error('the backup was not unpacked');
         // The restore reads a copy, and cannot see that the file lies in a data directory.
-        if (!source.backup.isChosen && !(await isDataDirectory(location)))
-          await warnOfLag(source, location, terminal);
+        if (!source.backup.isChosen) await warnOfLag(source, location, terminal);
         return work(source.backup, source).catch((error: unknown) => {
           throw backupFailure(error);
         });
