@@ -5,7 +5,7 @@ import { SHORTFALLS } from '../../../src/base/shortfall.js';
 import { describeReleases } from '../../support/describe-releases.js';
 import { PATIENT_FLAGS } from '../../support/patience.js';
 import { type RealEtcd, startRealEtcd } from '../../support/real-etcd.js';
-import { runBinary } from '../../support/run-binary.js';
+import { runBinary, startBinary } from '../../support/run-binary.js';
 import { runLine, sourceDispatcher } from '../../support/run-command.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
 import { OUTCOMES, type Outcome, STAGED_ELSEWHERE, WITHOUT_ROW } from './outcome-table.js';
@@ -36,8 +36,11 @@ describe('every command', () => {
       commands.filter(({ flags }) => flag in flags).map(({ words }) => words);
     const conflicts = OUTCOMES.filter(({ kind }) => kind === 'conflict').map((row) => row.command);
     expect(having('overwrite').filter((words) => !conflicts.includes(words))).toEqual([]);
-    // `context set` only stores the flag.
-    expect(having('wal-dir').filter((words) => exempt.includes(words))).toEqual(['context set']);
+    // `context set` only stores the flag, and the page of `ui` has no exit code.
+    expect(having('wal-dir').filter((words) => exempt.includes(words))).toEqual([
+      'context set',
+      'ui',
+    ]);
   });
 
   it('exits with 128 for a mistyped flag, which is no answer of any command', async () => {
@@ -95,7 +98,10 @@ describeReleases('a command that cannot do all its work', ['main'], (release) =>
     for (const copy of ['NO_WAL', 'TORN_WAL']) cpSync(at('WHOLE'), at(copy), { recursive: true });
     rmSync(join(at('NO_WAL'), 'member/wal'), { recursive: true });
     const wal = join(at('TORN_WAL'), 'member/wal');
-    changeByte(join(wal, `${readdirSync(wal).find((name) => name.endsWith('.wal'))}`), 'in-the-middle');
+    changeByte(
+      join(wal, `${readdirSync(wal).find((name) => name.endsWith('.wal'))}`),
+      'in-the-middle',
+    );
     cpSync(at('SNAPSHOT'), at('DAMAGED'));
     changeByte(at('DAMAGED'), 'in-the-middle');
     const manifests = readdirSync(at('LOST_END')).filter((name) => name.endsWith('.json'));
@@ -118,12 +124,22 @@ describeReleases('a command that cannot do all its work', ['main'], (release) =>
 
   async function run({ command, line }: Outcome, flags: readonly string[]) {
     const all: Record<string, string> = { ...places, OUT: join(await tempDir(), 'out') };
-    const words = line.split(' ').map((word) => word.replace(/[A-Z_]{3,}/, (name) => `${all[name]}`));
+    const words = line
+      .split(' ')
+      .map((word) => word.replace(/[A-Z_]{3,}/, (name) => `${all[name]}`));
     if (NEEDS_PROCESS.includes(command)) return runBinary('etcdkit', [command, ...words]);
     const connection = [`--endpoints=${cluster.endpoint}`, ...PATIENT_FLAGS];
     const own = command === 'doctor' ? [] : connection;
     return runLine('etcdkit', [...command.split(' '), ...words, ...own, ...flags]);
   }
+
+  it('exits with 7 when it is stopped after it has gone past damage: wal follow', async () => {
+    const argv = ['wal', 'follow', `${places.TORN_WAL}`, '--start-index=1'];
+    const follower = startBinary('etcdkit', argv);
+    await follower.until('alice');
+    follower.child.kill('SIGTERM');
+    expect((await follower.done).exitCode).toBe(SHORTFALLS['missing-in-log'].exitCode);
+  });
 
   it.each(OUTCOMES)('exits with the code of $kind: $command $line', async (row) => {
     const { exitCode } = SHORTFALLS[row.kind];
@@ -132,7 +148,7 @@ describeReleases('a command that cannot do all its work', ['main'], (release) =>
     const text = await run(row, []);
     expect(text.exitCode, `${text.stdout}${text.stderr}`).toBe(wanted);
     const { formats = [] } = commands.find(({ words }) => words === row.command) ?? {};
-    if (formats.includes('json') && !row.isVerdict) {
+    if (formats.includes('json') && !row.isPlainFailure) {
       const json = await run(row, ['-w=json']);
       const last = `${json.stderr}`.trim().split('\n').at(-1) ?? '';
       expect(json.exitCode, `${json.stderr}`).toBe(wanted);

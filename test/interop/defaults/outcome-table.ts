@@ -14,12 +14,16 @@ export interface Outcome {
   readonly command: string;
   readonly line: string;
   readonly kind: ShortfallKind;
-  /** Set where the check of a file is the command's work, so that the damage is its answer. */
-  readonly isVerdict?: boolean;
+  /** Set where the command stops at the damage or reports it as its answer, with no partial result. */
+  readonly isPlainFailure?: boolean;
 }
 
-const rows = (kind: ShortfallKind, lines: Record<string, string>, isVerdict = false): Outcome[] =>
-  Object.entries(lines).map(([command, line]) => ({ command, line, kind, isVerdict }));
+const rows = (
+  kind: ShortfallKind,
+  lines: Record<string, string>,
+  isPlainFailure = false,
+): Outcome[] =>
+  Object.entries(lines).map(([command, line]) => ({ command, line, kind, isPlainFailure }));
 
 export const OUTCOMES: readonly Outcome[] = [
   ...rows('stale-database', {
@@ -58,20 +62,15 @@ export const OUTCOMES: readonly Outcome[] = [
     'wal stat': 'TORN_WAL',
   }),
   ...rows('damaged-file', {
-    'data du': 'DAMAGED',
     diff: 'DAMAGED SNAPSHOT',
     get: '/app/color --from=DAMAGED',
     grep: 'red --from=DAMAGED',
     undelete: '/old/ --from=DAMAGED',
   }),
-  ...rows('stale-end', {
-    get: '/app/color --from=LOST_END',
-    cp: '/app/ /copy/ --prefix --from=LOST_END',
-  }),
+  ...rows('stale-end', { history: '/old/a --from=LOST_END', undelete: '/old/ --from=LOST_END' }),
   ...rows('lost-changes', {
     grep: 'red --history',
     history: '/app/color --start-rev=2',
-    revert: '/app/color --start-rev=2 --yes',
   }),
   ...rows('conflict', {
     'backup restore': 'SNAPSHOT --to=CLUSTER --prefix=/app/',
@@ -85,11 +84,15 @@ export const OUTCOMES: readonly Outcome[] = [
   ...rows(
     'damaged-file',
     {
+      'backup list': 'LOST_END --max-age=1h',
       'backup run': '--from=DAMAGED --to=OUT',
       'backup verify': 'LOST_END',
+      cp: '/app/ /copy/ --prefix --from=LOST_END',
+      'data du': 'DAMAGED',
       'db verify': 'DAMAGED',
       doctor: 'TORN_WAL',
       export: 'TORN_WAL OUT',
+      get: '/app/color --from=LOST_END',
       'pick-survivor': 'TORN_WAL',
       verify: 'TORN_WAL',
       'wal verify': 'TORN_WAL',
@@ -108,6 +111,8 @@ export const WITHOUT_ROW: Readonly<Record<string, string>> = {
     'bbolt buckets, bbolt check, bbolt compact, bbolt dump, bbolt get, bbolt info, bbolt inspect, bbolt keys, bbolt page, bbolt page-item, bbolt pages, bbolt stats, bbolt surgery clear-page, bbolt surgery clear-page-elements, bbolt surgery copy-page, bbolt surgery freelist abandon, bbolt surgery freelist rebuild, bbolt surgery meta update, bbolt surgery meta validate, bbolt surgery revert-meta-page, dump-db hash, dump-db iterate-bucket, dump-db list-bucket, dump-db scan-keys, migrate',
   'it asks or maintains running members, and fails if one of its requests fails':
     'conformance, dump-metrics, endpoint clients, fault, maintain defrag, maintain recover-space, promote, wait',
+  'it only removes files, and keeps what it cannot judge': 'backup prune',
+  'it serves a page until it is stopped, and shows the shortfalls there': 'ui',
   'it passes on requests or commands, with their outcomes':
     'batch, gateway start, grpc-proxy start',
 };
@@ -115,5 +120,8 @@ export const WITHOUT_ROW: Readonly<Record<string, string>> = {
 /** The commands whose shortfall needs a second process or a signal, and the test that stages it. */
 export const STAGED_ELSEWHERE: Readonly<Record<string, string>> = {
   'backup follow': 'test/interop/defaults/stopped-follower.test.ts',
+  'delete-moved': 'test/e2e/follow/changed-source.test.ts',
+  edit: 'test/commands/edit.test.ts',
+  'wal follow': 'test/interop/defaults/every-command.test.ts',
   'make-mirror': 'test/interop/defaults/mirror.test.ts',
 };
