@@ -1,7 +1,7 @@
-import { isIP } from 'node:net';
 import type { Flags } from '../../base/flags/declaration.js';
 import { isPresent } from '../../base/platform/files/path-kinds.js';
 import { shellWord } from '../../base/shell-word.js';
+import { isIpAddress } from '../../protocol/net/address.js';
 import { badArguments, CommandFailure } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 import type { Context } from '../frame/connection/contexts-file.js';
@@ -26,11 +26,11 @@ export async function requireDirectoryName(
   if (to === '' || to === '-' || /[/\\]/.test(to) || isPresent(to)) return;
   const contexts = await contextsOf(input, terminal);
   const isHost =
-    isIP(to) !== 0 ||
+    isIpAddress(to) ||
     HOST_NAME.test(to) ||
     [...contexts.values()].some((context) => hostsOf(context).includes(to));
   if (!contexts.has(to) && !isHost) return;
-  const address = `${isIP(to) === 6 ? `[${to}]` : to}:${CLIENT_PORT}`;
+  const address = `${to.includes(':') ? `[${to}]` : to}:${CLIENT_PORT}`;
   const [what, cluster] = contexts.has(to) ? ['a context', `context:${to}`] : ['a host', address];
   throw badArguments(`--to ${to} could be ${what} or a new directory. Nothing was restored.`, {
     hint: `for the keys of the running cluster: --to=${shellWord(cluster)} --all-keys\nfor a data directory on this machine: --to=${shellWord(`./${to}`)}`,
