@@ -116,9 +116,9 @@ describe('the history in a directory of backups', () => {
     await restored.backUp(other);
     await moveBackup(other, backups);
     expect((await history(backups)).stdout).toContain('restored to revision 3');
-    const { stderr } = await runCommand(Diff, [`${backups}@7`, `${backups}@20`]);
-    expect(stderr).toMatch(/Warning: .* revision 7 may differ between/);
-    expect(stderr).not.toContain('revision 20 may differ');
+    // On the latest timeline, both revisions have the same value.
+    const { exitCode } = await runCommand(Diff, [`${backups}@7`, `${backups}@20`]);
+    expect(exitCode).toBe(0);
   });
 
   it('is reported as incomplete if a manifest is damaged', async () => {

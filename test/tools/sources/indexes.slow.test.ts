@@ -365,18 +365,18 @@ it('--reindex adds indexes to a store without them, for no key that the changes 
     );
 });
 
-it('an index that has outlived the newest changes causes a warning', async () => {
+it('an index that has outlived the newest changes fails reads and checks', async () => {
   const directory = await copyOfStore();
   const from = [`--from=${directory}`, `--identity=${join(root, 'key')}`];
-  const warnings = async () => {
+  const outcomes = async () => {
     const results = [
       await runCommand(Get, [mapKey(0), ...from], { program: 'etcdkit' }),
       await runCommand(History, [mapKey(0), ...from], { program: 'etcdkit' }),
       await verify(directory),
     ];
-    return results.map(({ exitCode, stderr }) => [
+    return results.map(({ exitCode, stdout, stderr }) => [
       exitCode,
-      /Warning: the newest changes/.test(stderr),
+      /the newest changes are missing/.test(stdout + stderr),
     ]);
   };
   await rm(
@@ -387,7 +387,7 @@ it('an index that has outlived the newest changes causes a warning', async () =>
         .at(-1) ?? '',
     ),
   );
-  expect(await warnings()).toEqual(new Array(3).fill([0, true]));
+  expect(await outcomes()).toEqual(new Array(3).fill([1, true]));
   for (const path of (await indexPaths(directory)).slice(-2)) await rm(path);
-  expect(await warnings()).toEqual(new Array(3).fill([0, false]));
+  expect(await outcomes()).toEqual(new Array(3).fill([0, false]));
 });
