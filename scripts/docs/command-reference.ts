@@ -7,7 +7,7 @@ import {
   type ManifestFlag,
 } from '../../src/cli/frame/catalog/manifest.js';
 import { PROGRAMS, SECTIONS } from '../../src/cli/frame/catalog/programs.js';
-import { COMMON_EXIT_CODES, EXIT_CODES, type ExitCodes } from './exit-codes.js';
+import { EXIT_CODES, exitCodeRows } from './exit-codes.js';
 import { code, fenced, GENERATED, page, prose, table } from './markdown.js';
 
 const nameOf = ({ id }: ManifestCommand): string => id.replaceAll(':', ' ');
@@ -40,8 +40,8 @@ export function commandReference(manifest: ManifestCommands): string {
     'Commands accept these flags before or after their name. Those that connect to a cluster also read each from a variable: `--dial-timeout` from `ETCDCTL_DIAL_TIMEOUT`. Setting both a flag and its variable is an error, as in etcdctl.',
     ...flagTable(PROGRAMS.etcdkit.globalFlags),
     '## Exit codes',
-    'A command lists a code again only if it has a special meaning there.',
-    exitTable(COMMON_EXIT_CODES),
+    'A name such as `conflict` is a kind of shortfall: something that the command could not do. With `-w json`, the [last line of stderr](command-line.md#error-codes) lists them.',
+    table(['exit code', 'commands', 'meaning'], exitCodeRows()),
     ...sections.flatMap(({ title, members }) => [`## ${title}`, ...members.flatMap(entry)]),
   ]);
 }
@@ -51,7 +51,6 @@ function entry(command: ManifestCommand): string[] {
   const description = named(command.description ?? `${command.summary}.`).trim();
   const examples = commandExamples('etcdkit', command);
   const others = command.programs.filter((program) => program !== 'etcdkit').map(code);
-  const exitCodes = EXIT_CODES[name];
   return [
     `### ${name}`,
     fenced(`etcdkit ${command.usage}`),
@@ -60,7 +59,6 @@ function entry(command: ManifestCommand): string[] {
     ...(others.length === 0 ? [] : [`Also in ${others.join(', ')}.`]),
     ...flagTable(command.flags),
     ...(examples.length === 0 ? [] : ['Examples:', fenced(examples.join('\n'))]),
-    exitCodes === undefined ? 'Exit codes: [the usual ones](#exit-codes).' : exitTable(exitCodes),
   ];
 }
 
@@ -77,8 +75,4 @@ function flagTable(flags: Readonly<Record<string, Flag | ManifestFlag>>): string
       prose(description),
     ]);
   return rows.length === 0 ? [] : [table(['flag', 'value', 'default', 'meaning'], rows)];
-}
-
-function exitTable(codes: ExitCodes): string {
-  return table(['exit code', 'meaning'], Object.entries(codes));
 }
