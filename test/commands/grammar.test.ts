@@ -113,7 +113,7 @@ describe('what a user guesses from another command', () => {
     ['revert /app/ --since 10m --from backups', '|'],
     ['revert --rev 4 -y', 'color=green |'],
     ['undelete /app/ --prefix --since 10m', 'color=blue,size=1 |'],
-    ['undelete /app/ --from backups --yes', 'color=blue,size=1 |'],
+    ['undelete /app/ --from backups --keep-existing --yes', 'color=blue,size=1 |'],
     ['undelete /app/ --from snap.db --to context:staging', 'color=blue | color=green,size=1'],
     ['cp /app/ --prefix --to context:staging', 'color=blue | color=blue'],
     ['mv /app/color --to context:staging -y', '| color=blue'],

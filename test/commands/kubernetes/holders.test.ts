@@ -15,9 +15,9 @@ it('holders does not take an encrypted Lease for one that nobody holds', async (
   await put('leases/kube-system/scheduler', encrypted(lease));
   const holders = (...argv: string[]) => runCommand(Holders, [endpoints, PATIENT_COMMAND, ...argv]);
   expect(await holders()).toMatchObject({
-    exitCode: 0,
+    exitCode: 7,
     stdout: '',
-    stderr: 'encrypted Leases that were not read: 1 (see --encryption-provider-config)\n',
+    stderr: '1 encrypted Lease was not read',
   });
   const directory = await tempDir();
   expect(await holders(await configFlag(directory))).toMatchObject({

@@ -78,7 +78,12 @@ export function commandQuestions(life: Life, source: Source, live: Source): Ques
     async ask() {
       const { stdout, stderr, exitCode } = await etcdkit(`${line} ${words}`);
       // For these commands, 1 is an answer.
-      const isAnswer = exitCode === 0 || (exitCode === 1 && /^(diff|grep|wal grep)/.test(line));
+      // With 7, the rest of the answer is printed too.
+      const isAnswer =
+        exitCode === 0 ||
+        (exitCode === 7 && stdout !== '') ||
+        (exitCode === 7 && /^grep/.test(line)) ||
+        (exitCode === 1 && /^(diff|grep|wal grep)/.test(line));
       // An applied request lacks its revision if the WAL does not prove it.
       const doubts =
         stdout.match(/"compacted":[1-9]|"outcome":"unknown"|"applied","changed_keys"|maybe put/g) ??

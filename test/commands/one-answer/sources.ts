@@ -65,7 +65,7 @@ export async function makeSources(
     const peer = `http://127.0.0.1:${ports.peer}`;
     const cluster = `--name=real --initial-cluster=real=${peer} --initial-advertise-peer-urls=${peer}`;
     await succeed(
-      `snapshot restore ${at('first.db')} --data-dir=${at('data')} ${flags[1]} ${cluster}`,
+      `snapshot restore ${at('first.db')} --data-dir=${at('data')} ${flags[1]} ${cluster} --bump-revision=0`,
     );
     member = await start({ ports });
   }

@@ -82,7 +82,9 @@ describe('the backups of a context', () => {
     expect(stderr).toContain(`revisions ${from} to ${to} are in no backup\n`);
     expect(stdout).toContain('\n6 changes');
     expect(await output(run('history /none --prefix'), 7)).toContain('no change is known');
-    expect(await output(run('history /none --prefix --end-rev=3'))).toContain('no changes');
+    // Only the last backup could prove that the cluster continues the others.
+    const early = await output(run('history /none --prefix --end-rev=3'), at === 2 ? 7 : 0);
+    expect(early).toContain(at === 2 ? 'no change is known' : 'no changes');
     await output(run(`revert --rev=${from} --overwrite --yes`), 1);
     expect(await output(run('get /k'))).toBe('/k\nsix\n');
   });

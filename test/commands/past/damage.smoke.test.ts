@@ -85,7 +85,7 @@ const COMMANDS: Record<string, string> = {
   'history /a/ --prefix SOURCE': '0 0 1 1 1 1 1 1',
   'diff /a/ --prefix --from=FIRST SOURCE --to=ENDPOINT': '0 0 2 2 2 2 2 2',
   'undelete /a/gone --dry-run --from=FIRST SOURCE': '0 0 1 1 1 1 1 1',
-  'cp /a/ /b/ --prefix --dry-run --from=FIRST SOURCE': '0 0 7 7 7 7 1 1',
+  'cp /a/ /b/ --prefix --dry-run --from=FIRST SOURCE': '0 0 1 1 1 1 1 1',
 };
 
 /** Returns the names of a copy of the files. `source` is the one that has the damage. */

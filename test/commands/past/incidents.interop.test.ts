@@ -79,13 +79,13 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
     expect(await output(run(plan))).toContain(`revisions ${bad} to ${bad + 2}`);
     await cluster.compact();
     const inContext = (line: string) => output(bare(`${line} --context=prod`));
-    const shown = await inContext('history -n shop --since=yesterday');
+    // The compaction has taken the last revision, which the follower did not store.
+    const shown = await output(bare('history -n shop --since=yesterday --context=prod'), 7);
     expect(shown).toMatch(new RegExp(`^[\\d:]{8}  revision ${bad}  changed .*good -> bad$`, 'm'));
     expect(await inContext(`get ${PRICES} --time=${since}`)).toContain('good');
     expect(await inContext(`ls /registry/ --since=${since}`)).not.toContain('namespaces');
-    expect(await inContext(`grep -l good|bad --history --since=${since} ${PRICES} --prefix`)).toBe(
-      `${PRICES}@${bad}\n`,
-    );
+    const search = `grep -l good|bad --history --since=${since} ${PRICES} --prefix --context=prod`;
+    expect(await output(bare(search), 7)).toBe(`${PRICES}@${bad}\n`);
     const advice = /^to take a change back: (.*)/m.exec(shown)?.[1] ?? '';
     const done = await output(
       bare(`${advice.replace('REVISION', `${bad}..${bad + 1}`)} --yes --settle=0s`),
@@ -108,7 +108,7 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
     await cluster.backUp(backups);
     await map('hours', 'later');
     await cluster.compact();
-    const shown = await output(run(`history -n shop --since=${since} --from=${backups}`));
+    const shown = await output(run(`history -n shop --since=${since} --from=${backups}`), 7);
     expect(shown).toContain(
       `net of revisions ${bad}..${bad + 2}  changed ${PRICES}  data.is: good -> bad`,
     );
@@ -181,7 +181,7 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
     const stderr = expect.stringContaining('does not name older keys');
     expect(
       await run(`history /old/ --prefix --start-rev=${header?.revision} ${from}`),
-    ).toMatchObject({ stderr, exitCode: 0 });
+    ).toMatchObject({ stderr, exitCode: 7 });
     const reverted = await run(`revert --rev=${header?.revision} --yes ${from}`);
     expect(reverted.exitCode, reverted.stdout).not.toBe(0);
   });

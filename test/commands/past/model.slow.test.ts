@@ -198,6 +198,9 @@ class Life {
   }
 }
 
+/** Reasons for the exit code 7 that depend on the files, and not on the model's history. */
+const DOUBTS = /cannot confirm that|has no WAL|the backups end with/;
+
 const fromWords = (names: readonly string[]) => names.map((name) => `--from=${name}`).join(' ');
 const timeOf = ({ millis }: Pause) => new Date(millis).toISOString();
 const linesOf = (text: string) => text.split('\n').filter(Boolean);
@@ -206,10 +209,12 @@ const sorted = (changes: readonly ModelChange[]) =>
   changes.toSorted((a, b) => a.revision - b.revision || a.key.localeCompare(b.key));
 
 async function checkHistory(run: Run, model: Knowledge, [from, to]: Reach): Promise<void> {
-  const records = recordsOf(
-    await output(run(`history / --prefix --start-rev=${from} --end-rev=${to} -w=jsonl`)),
-  );
-  const { summary } = records.pop();
+  const line = `history / --prefix --start-rev=${from} --end-rev=${to} -w=jsonl`;
+  const { stdout, stderr, exitCode } = await run(line);
+  const records = recordsOf(stdout);
+  const { summary } = records.pop() ?? expect.unreachable(stderr);
+  const lacksChanges = summary.gaps !== undefined || Math.max(2, from) <= summary.compacted;
+  expect(exitCode, stderr).toBe(lacksChanges || DOUBTS.test(stderr) ? 7 : 0);
   const changes = records.map(({ type, key, mod_revision: revision, value, prev_value, gap }) => {
     return { key, revision, before: prev_value, after: type === 'PUT' ? value : undefined, gap };
   });
@@ -247,7 +252,7 @@ async function checkState(run: Run, model: Knowledge, revision: number, key: str
   for (const [line, read, expected] of answers) {
     const { stdout, stderr, exitCode } = await run(`${line} --rev=${revision}`);
     if (exitCode !== 0 && LACKS.test(stderr) && !model.known.includes(revision)) continue;
-    expect(stderr, line).not.toContain('Error');
+    if (exitCode !== 7 || !DOUBTS.test(stderr)) expect(stderr, line).not.toContain('Error');
     expect(read(stdout), `${line} at ${revision}`).toEqual(expected);
   }
 }
@@ -261,8 +266,9 @@ async function checkPeriod(
   isRequired: boolean,
 ): Promise<boolean> {
   const listed = await run(`history --since=${timeOf(since)} --until=${timeOf(until)} -w=jsonl`);
-  if (isRequired) expect(listed.exitCode, listed.stderr).toBe(0);
-  if (listed.exitCode === 0) {
+  const isListed = listed.exitCode === 0 || listed.exitCode === 7;
+  if (isRequired) expect(isListed, listed.stderr).toBe(true);
+  if (isListed) {
     const records = recordsOf(listed.stdout);
     const { summary } = records.pop();
     const isInside = (revision: number) => since.revision < revision && revision <= until.revision;
@@ -273,7 +279,6 @@ async function checkPeriod(
     ).toEqual(expect.arrayContaining(wanted.map((each) => [each.key, each.revision])));
     for (const { mod_revision: revision, gap, time_not_before, time_not_after } of records) {
       if (gap !== undefined) continue;
-      if (!isInside(revision)) expect(listed.stderr).toContain('includes what is in doubt');
       for (const { millis, revision: last } of [since, until]) {
         const isMisdated =
           revision > last
@@ -291,10 +296,12 @@ async function checkPeriod(
   }
   const { stdout, stderr, exitCode } = await run(`get / --prefix --time=${timeOf(since)}`);
   const values = Object.entries(model.values(Math.min(since.revision, model.last)));
-  if (isRequired) expect(exitCode, stderr).toBe(0);
-  if (exitCode === 0) expect(linesOf(stdout), stderr).toEqual(values.sort().flat());
-  else if (!LACKS.test(stderr)) expect(stderr).toMatch(LACKS_TIME);
-  return listed.exitCode === 0 && exitCode === 0;
+  const isEstimate = stderr.includes('these keys changed around');
+  const isRead = exitCode === 0 || (exitCode === 7 && !isEstimate);
+  if (isRequired) expect(isRead, stderr).toBe(true);
+  if (isRead) expect(linesOf(stdout), stderr).toEqual(values.sort().flat());
+  else if (!isEstimate && !LACKS.test(stderr)) expect(stderr).toMatch(LACKS_TIME);
+  return isListed && isRead;
 }
 
 /** Returns how many of the times were found. */

@@ -91,5 +91,5 @@ it('history names the key of an older backup, and the time from which it is not 
   const { exitCode, stderr } = await run(line);
   expect(exitCode).toBe(3);
   expect(stderr).toContain(`it needs the key ${key_ids[0]}`);
-  await output(run(`${line} ${/--since=\S+/.exec(stderr)?.[0] ?? expect.unreachable()}`));
+  await output(run(`${line} ${/--since=\S+/.exec(stderr)?.[0] ?? expect.unreachable()}`), 7);
 });

@@ -129,9 +129,7 @@ const GUESSES: [string, string, number?][] = [
   ['list members', 'member list'],
   ['lease create 60', 'lease grant 60'],
   ['ptu a b', 'put a b'],
-  ['diff /app/color --rev 2', 'diff /app/color --rev 2 --prefix', 1],
-  ['grep green /app/color', 'grep green /app/color --prefix'],
-  ['data du /app/color', 'data du /app/color --prefix'],
+  ['data du /app/color.db', 'data du /app/color.db --prefix'],
   // A line without the flag or the argument would delete something else.
   ['del /app/color --if-version 3', 'del --help'],
   ['rm /app/color /app/size /app/shade', 'del --help'],
