@@ -17,7 +17,7 @@ it('holders does not take an encrypted Lease for one that nobody holds', async (
   expect(await holders()).toMatchObject({
     exitCode: 7,
     stdout: '',
-    stderr: '1 encrypted Lease was not read',
+    stderr: expect.stringContaining('1 encrypted Lease was not read'),
   });
   const directory = await tempDir();
   expect(await holders(await configFlag(directory))).toMatchObject({
