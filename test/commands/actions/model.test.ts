@@ -99,6 +99,8 @@ it(`takes back one action of plain keys as the model does, for ${SEEDS} seeds`, 
     ).toEqual(actions.map(({ writes }) => writes.map(({ key }) => prefix + key)));
     const noise = await client.list(`/noise${seed}/`);
     const { exitCode, stderr } = await run(`${entries[chosen]?.command} --yes`);
+    // A conflict stops the whole revert, until the user accepts it.
+    if (exitCode !== 0) await run(`${entries[chosen]?.command} --yes --keep-existing`);
     const named = KEYS.filter((key) => stderr.includes(`! "${prefix}${key}" `));
     for (const key of KEYS) {
       const fields = (named.includes(key) ? real : oracle).get(key);

@@ -70,7 +70,7 @@ describeReleases('actions without times', ['main', 5], (release) => {
     const text = await output(run('history --actions'));
     for (const { command, taken_back } of await actions()) {
       if (taken_back) continue;
-      const stdout = await output(run(`${command} --dry-run`));
+      const stdout = await output(run(`${command} --dry-run --keep-existing`));
       const isRefused = /^0 keys would/m.test(stdout);
       expect(text.includes(`undo: ${command}\n`), `${command}\n${stdout}`).toBe(!isRefused);
     }

@@ -112,11 +112,12 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
     expect(shown).toContain(
       `net of revisions ${bad}..${bad + 2}  changed ${PRICES}  data.is: good -> bad`,
     );
-    const revert = (revisions?: string) =>
-      run(`revert -n shop --rev=${revisions} --from=${backups} --yes --settle=0s`);
+    const revert = (revisions?: string, flag = '') =>
+      run(`revert -n shop --rev=${revisions} --from=${backups} --yes --settle=0s${flag}`);
     const whole = /(\S+) can be reverted as a whole/.exec((await revert(`${bad}`)).stderr)?.[1];
     const { stdout, stderr, exitCode } = await revert(whole);
     expect([exitCode, stdout + stderr]).toEqual([7, expect.stringContaining('changed again by')]);
+    await output(revert(whole, ' --keep-existing'));
     expect(await value(PRICES)).toContain('good');
     expect(await value('/registry/configmaps/shop/hours')).toContain('later');
   });
@@ -129,7 +130,7 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
     await cluster.backUp(backups);
     await cluster.compact();
     await cluster.backUp(backups);
-    await run(`undelete -n shop --since=${since} --from=${backups} --settle=0s`);
+    await output(run(`undelete -n shop --since=${since} --from=${backups} --settle=0s --allow-incomplete`));
     expect(await value(PRICES)).toContain('good');
   });
 

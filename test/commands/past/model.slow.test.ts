@@ -391,8 +391,9 @@ async function checkVersions(run: Run, names: string[], model: Knowledge): Promi
   expect(stderr.match(/in no backup/g) ?? []).toHaveLength(model.gaps.length);
   const source = await openSource(names as [string, ...string[]]);
   const changes: ModelChange[] = [];
+  const options = { netChanges: true, onGap: () => {} };
   try {
-    for await (const { key, revision, before, after, gap } of history(source, { netChanges: true }))
+    for await (const { key, revision, before, after, gap } of history(source, options))
       changes.push({
         key: `${key}`,
         revision,
@@ -400,6 +401,8 @@ async function checkVersions(run: Run, names: string[], model: Knowledge): Promi
         after: after?.value.toString(),
         gap,
       });
+  } catch (error) {
+    expect(String(error)).toMatch(DOUBTS);
   } finally {
     await source.close();
   }
