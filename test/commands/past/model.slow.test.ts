@@ -422,7 +422,7 @@ async function checkWrites(life: Life, run: Run): Promise<void> {
     const isRevert = round < 4 && start < end;
     const line = isRevert
       ? `revert --rev=${start + 1}..${end} --overwrite --yes`
-      : `undelete / -w=json --rev=${start} ${endpoints.replace('endpoints', 'from')}`;
+      : `undelete / -w=json --keep-existing --rev=${start} ${endpoints.replace('endpoints', 'from')}`;
     const { stdout, stderr, exitCode } = await run(`${line} ${fromWords(names)} ${endpoints}`);
     if (!model.known.includes(start) || (isRevert && !model.known.includes(end))) {
       expect([exitCode, stderr]).toEqual([1, expect.stringMatching(LACKS)]);
