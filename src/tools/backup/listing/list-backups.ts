@@ -89,7 +89,7 @@ export async function listBackups(
     hasArchives: archives.length > 0,
     nowMillis,
     async ageProblem(maxAgeMillis) {
-      const [problem = lostEnd(inventory)] = windowProblems(inventory, {
+      const [problem = lostEnd(inventory) ?? damagedLast(inventory)] = windowProblems(inventory, {
         windowMillis: 0,
         maxAgeMillis,
       });
@@ -150,4 +150,11 @@ function originText(timelines: readonly StoreTimeline[], timeline: StoreTimeline
   if (looksReset(timelines, timeline))
     return `may have begun with an empty cluster${isLatest ? '; "backup verify" checks that' : ''}`;
   return `has no recorded branch point yet, which puts no backup at risk; "backup verify${isLatest ? '' : ' --all'}" looks for it`;
+}
+
+/** A missing manifest does not count, because a backup that is being made gets its manifest last. */
+function damagedLast({ entries }: Inventory): string | undefined {
+  const { name, manifest } = entries.at(-1) ?? {};
+  if (!(manifest instanceof Error) || manifest.isMissing) return undefined;
+  return `the newest backup, ${name}, cannot be used: ${manifest.message}`;
 }
