@@ -294,7 +294,7 @@ it('delete-moved deletes only moved keys: after the promotion, on request, and i
   const line = `delete-moved --endpoints=${standby.endpoint}`;
   expectRefusal(await run(`${line} --yes`), 'not promoted');
   await succeed(`promote --quiet-time=0s --endpoints=${standby.endpoint}`);
-  await succeed(line);
+  expectRefusal(await run(line), 'nothing was changed');
   await succeed(`${line} --yes --dry-run`);
   await source.change('a/late=1');
   expectRefusal(await run(`${line} --yes`), 'after the promotion');
