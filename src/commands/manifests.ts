@@ -78,7 +78,7 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     const decoding = await decodeOptions(flags);
     await this.withKeys([request], selectionScope(selection), async ([source]) => {
       const past = await stateAt(source, wanted, {
-        ...selection,
+        selection,
         terminal: this.terminal,
         decoding,
       });

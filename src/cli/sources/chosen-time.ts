@@ -1,12 +1,12 @@
+import { requireNoShortfall } from '../../base/shortfall.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import type { Selection } from '../../tools/decoding/object-selector.js';
 import { hasManifests } from '../../tools/sources/open/stored-history.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import type { SourceState } from '../../tools/sources/source-diff.js';
-import {
-  chosenStateOf,
-  type TimeOptions,
-  type WantedState,
-} from '../../tools/sources/time/time-report.js';
+import { chosenStateOf, type WantedState } from '../../tools/sources/time/time-report.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
+import { selectionScope } from '../kubernetes/selection-flags.js';
 import { noticesOn } from './named-source.js';
 import type { ChosenState } from './source-flags.js';
 
@@ -30,19 +30,31 @@ export async function wantedState(
   return { state: {}, moment: { millis, ageMillis } };
 }
 
-interface TimeContext extends Omit<TimeOptions, 'onNotice'> {
+interface TimeContext {
   readonly terminal: Terminal;
+  readonly selection: Selection;
+  readonly decoding: DecodeOptions;
 }
 
 /**
- * Returns an open source together with the revision that the user has chosen. Says on stderr if
- * that revision is only estimated from a time.
- * @throws ToolError
+ * Returns an open source together with the revision that the user has chosen, for a command that
+ * writes Kubernetes objects to files.
+ * @throws ToolError, also if a time is estimated, and selected objects changed within its bounds
  */
-export function stateAt(
+export async function stateAt(
   source: KeySource,
   wanted: WantedState,
-  context: TimeContext,
+  { terminal, selection, decoding }: TimeContext,
 ): Promise<SourceState> {
-  return chosenStateOf(source, wanted, { ...context, onNotice: noticesOn(context.terminal) });
+  const { TimeDoubts } = await import('../../tools/read/time-doubts.js');
+  const doubts = new TimeDoubts();
+  const state = await chosenStateOf(source, wanted, {
+    decoding,
+    registryPrefix: selection.registryPrefix,
+    onNotice: noticesOn(terminal),
+    onEstimate: doubts.onEstimate,
+  });
+  const asked = { range: selectionScope(selection), selection, decoding };
+  requireNoShortfall(await doubts.shortfalls(source, asked), 'nothing was written');
+  return state;
 }
