@@ -185,6 +185,6 @@ it.each([
   link.switchTo(restored.endpoint);
   await untilError(client, /may have been restored or replaced, and has keys .*: \/app\/order$/);
   const refused = await command(endpoint, 'delete-moved', '--yes');
-  expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(message) });
+  expect(refused).toMatchObject({ exitCode: 7, stderr: expect.stringMatching(message) });
   expect(await keysOf(restored.client)).toEqual(['/app/order', '/other']);
 });
