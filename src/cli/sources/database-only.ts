@@ -1,3 +1,4 @@
+import { isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
@@ -16,4 +17,14 @@ export async function warnOfLag(
   const lag = await lastingLagOf(nodeFs, path);
   const words = { path, name: source.name, readsWal: false };
   if (lag !== undefined) terminal.error(`Warning: ${source.withName(lagText(lag, words))}\n`);
+}
+
+async function isDirectory(path: string): Promise<boolean> {
+  try {
+    return (await nodeFs.stat(path))?.isDirectory === true;
+  } catch (error) {
+    // The command opens the path next, and reports this in its own words.
+    if (isSystemError(error)) return false;
+    throw error;
+  }
 }
