@@ -26,7 +26,7 @@ import { nothingSelected, requireKnownKinds } from '../../tools/decoding/selecti
 import { SelectionScan } from '../../tools/decoding/selection-scan.js';
 import { type DiskUsage, diskUsage } from '../../tools/files/keys/disk-usage.js';
 import { directoryUsage } from '../../tools/files/members/directory-usage.js';
-import { type HeldState, heldState } from '../../tools/sources/held-state.js';
+import { type HeldState, heldState } from '../../tools/sources/open/held-state.js';
 import { type Source, withSource } from '../../tools/sources/open/open-source.js';
 import { ALL_KEYS } from '../../tools/sources/source.js';
 

@@ -1,8 +1,8 @@
-import type { RecoveryTarget } from '../../base/recovery-target.js';
-import { isJoined, sourceAt } from './abilities.js';
-import { backupsAt } from './open/open-source.js';
-import type { KeySource } from './source.js';
-import { pastRevision, type TimeOptions, type WantedState } from './time/time-report.js';
+import type { RecoveryTarget } from '../../../base/recovery-target.js';
+import { isJoined, sourceAt } from '../abilities.js';
+import type { KeySource } from '../source.js';
+import { pastRevision, type TimeOptions, type WantedState } from '../time/time-report.js';
+import { backupsAt } from './open-source.js';
 
 /** One of several joined sources, and the state to open it at. */
 export interface HeldState {
