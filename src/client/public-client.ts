@@ -44,17 +44,22 @@ const ADVICE = {
   login: LOGIN,
 };
 
-/** A program that makes up the names of its options must not fill the memory with warnings. */
+/** The fields of a key that was read. A program may pass that key to `kv.put`, which needs none. */
+const READ_KEY_FIELDS = ['createRevision', 'modRevision', 'version'];
+
+/** Each failure of TLS is told once. The texts name endpoints, so their number needs a bound. */
 const MAX_WARNINGS = 100;
 const warned = new Set<string>();
 
-/** Such calls have worked so far, and so are not refused. Each text is shown once. */
-function warn(texts: readonly string[]): void {
-  for (const text of texts) {
-    if (warned.has(text) || warned.size >= MAX_WARNINGS) continue;
-    warned.add(text);
-    process.emitWarning(`etcdkit: ${text}`);
-  }
+function warnOnce(text: string): void {
+  if (warned.has(text) || warned.size >= MAX_WARNINGS) return;
+  warned.add(text);
+  process.emitWarning(`etcdkit: ${text}`);
+}
+
+/** @throws TypeError with the first mistake, because the call would do something else without it */
+function refuse([mistake]: readonly string[]): void {
+  if (mistake !== undefined) throw new TypeError(mistake);
 }
 
 /** The fields of each method's request, by the path of the method. */
@@ -63,17 +68,20 @@ const requestFields = new Map<string, string[]>();
 const INSPECTOR: CallInspector = {
   call(method, request, options) {
     const name = method.path.slice(method.path.lastIndexOf('/') + 1);
-    const fields = requestFields.get(method.path) ?? Object.keys(method.request.create() as object);
+    const fields = requestFields.get(method.path) ?? [
+      ...Object.keys(method.request.create() as object),
+      ...(name === 'Put' ? READ_KEY_FIELDS : []),
+    ];
     requestFields.set(method.path, fields);
     if (typeof request === 'object')
-      warn(unknownOptions(`the request of ${name} has no field`, request ?? {}, fields, ADVICE));
-    else warn([`the request of ${name} must be an object with the fields ${fields.join(', ')}`]);
-    if (name === 'Txn') warn(unknownOperations(request));
+      refuse(unknownOptions(`the request of ${name} has no field`, request ?? {}, fields, ADVICE));
+    else refuse([`the request of ${name} must be an object with the fields ${fields.join(', ')}`]);
+    if (name === 'Txn') refuse(unknownOperations(request));
     if (name === 'Put') requireLeaseId(request);
-    warn(unknownOptions(`a call of ${name} has no option`, options, CALL_OPTIONS, ADVICE));
+    refuse(unknownOptions(`a call of ${name} has no option`, options, CALL_OPTIONS, ADVICE));
   },
   watch(options) {
-    warn(unknownOptions('a watch has no option', options, WATCH_OPTIONS, ADVICE));
+    refuse(unknownOptions('a watch has no option', options, WATCH_OPTIONS, ADVICE));
   },
 };
 
@@ -93,8 +101,8 @@ function requireLeaseId(request: unknown): void {
 
 /**
  * A client of an etcd cluster. The constructor does not connect; the first call does. Calls wait
- * for a connection until their deadline. An option or a field that does not exist gets a warning of
- * the process, because nothing else would show such a mistake in plain JavaScript.
+ * for a connection until their deadline. An option or a field that does not exist is a TypeError,
+ * because nothing else would show such a mistake in plain JavaScript.
  */
 export class Client extends InternalClient {
   /** @throws ClientConfigError if there are no endpoints, or other options cannot be used */
@@ -106,8 +114,8 @@ export class Client extends InternalClient {
 function checked(options: ClientOptions): ClientOptions {
   if (typeof options !== 'object' || options === null || Array.isArray(options))
     throw new TypeError("new Client needs options, such as { endpoints: ['127.0.0.1:2379'] }");
-  warn(unknownOptions('Client has no option', options, CLIENT_OPTIONS, ADVICE));
-  warn(unknownOptions('"tls" has no option', options.tls ?? {}, TLS_OPTIONS));
+  refuse(unknownOptions('Client has no option', options, CLIENT_OPTIONS, ADVICE));
+  refuse(unknownOptions('"tls" has no option', options.tls ?? {}, TLS_OPTIONS));
   const { onConnectionChange, logger } = options;
   return {
     ...withTlsFiles(options),
@@ -115,7 +123,7 @@ function checked(options: ClientOptions): ClientOptions {
       onConnectionChange?.(change);
       // Waiting mends no mistake in the settings of TLS, and a call without a deadline never ends.
       const isWatched = onConnectionChange !== undefined || logger !== undefined;
-      if (change.failure?.layer === 'tls' && !isWatched) warn([diagnosisText(change.failure)]);
+      if (change.failure?.layer === 'tls' && !isWatched) warnOnce(diagnosisText(change.failure));
     },
   };
 }

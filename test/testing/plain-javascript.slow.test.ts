@@ -47,28 +47,24 @@ describe('the options of a test server', () => {
 });
 
 describe('the client', () => {
-  it('names what it ignores, and does what it did', async () => {
+  it('refuses what it would ignore, and sends nothing', async () => {
     const { endpoint } = await started<testing.TestEtcd>(startEtcd());
-    const client = connect({ endpoints: endpoint, username: 'root' });
-    await client.put('app/a', '1', { ttl: 5 });
-    await client.lease.grant({ ttl: 60 });
-    await client.lease.grant(60);
-    expect(await client.delete('app/', { prefix: true })).toBe(false);
-    await client.delete('app/', { prefix: true });
-    client.watch.watch({ key: 'app/', prefix: true }).cancel();
-    await expect(client.kv.txn({ success: [{ requestPut: { key: 'a' } }] })).rejects.toThrow();
-    await expect(client.put('a', '', { lease: { ID: 1n } })).rejects.toThrow('give the ID');
-    expect(warnings).toEqual(
-      [
-        'no option "username"; did you mean "user"?',
-        'no option "ttl"; a key expires with its lease',
-        'LeaseGrant has no field "ttl"; did you mean "TTL"?',
-        'LeaseGrant must be an object with the fields TTL, ID',
-        'DeleteRange has no option "prefix"; a prefix is a range',
-        'a watch has no option "prefix"',
-        'are made by operation.put',
-      ].map((text) => expect.stringContaining(text)),
+    expect(() => connect({ endpoints: endpoint, username: 'root' })).toThrow(
+      'did you mean "user"?',
     );
+    const client = connect({ endpoints: endpoint });
+    for (const [call, text] of [
+      [() => client.put('app/a', '1', { ttl: 5 }), 'no option "ttl"; a key expires with its lease'],
+      [() => client.lease.grant({ ttl: 60 }), 'LeaseGrant has no field "ttl"; did you mean "TTL"?'],
+      [() => client.lease.grant(60), 'LeaseGrant must be an object with the fields TTL, ID'],
+      [() => client.delete('app/', { prefix: true }), 'no option "prefix"; a prefix is a range'],
+      [() => client.watch.watch({ key: 'app/', prefix: true }), 'a watch has no option "prefix"'],
+      [() => client.kv.txn({ success: [{ requestPut: { key: 'a' } }] }), 'made by operation.put'],
+      [() => client.put('a', '', { lease: { ID: 1n } }), 'give the ID'],
+    ] as const) {
+      await expect(async () => call()).rejects.toThrow(text);
+    }
+    expect(await client.list('')).toEqual([]);
   });
 
   it('says nothing about correct calls', async () => {
@@ -82,6 +78,7 @@ describe('the client', () => {
     await first?.acquire({ signal });
     await Promise.all([second?.acquire({ signal }), first?.release()]);
     await client.put('a', '1', { lease: session.lease, timeoutMillis: 60_000 });
+    await client.kv.put(await client.get('a'));
     const success = [operation.range(prefixRange(''))];
     await client.kv.txn({ compare: [compare('a', 'version', '>', 0)], success });
     for await (const { type } of followRange(client, prefixRange(''), { signal })) {
