@@ -21,7 +21,7 @@ import {
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import { addKeysOfSource, decodeOptions } from '../decoding/decode-flags.js';
 import type { Session } from '../frame/connection/session.js';
-import { failAfterShortfalls } from '../frame/program/failure-report.js';
+import { failAfterShortfalls } from '../frame/terminal/failure-report.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
 import { type Progress, progressDisplay, withProgress } from '../reading.js';

@@ -186,7 +186,7 @@ async function report(error: unknown, failed: FailedCommand): Promise<number> {
     if (PROGRAMS[program].repeatsErrors) terminal.out(`${error.message}\n`);
     return ExitCode.Error;
   }
-  const { reportFailure } = await import('./failure-report.js');
+  const { reportFailure } = await import('../terminal/failure-report.js');
   const { failurePrefix } = await import('../catalog/go-log.js');
   return reportFailure(error, terminal, wantsDebug(failed.argv), failurePrefix(program));
 }

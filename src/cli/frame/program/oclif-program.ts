@@ -13,7 +13,7 @@ import { programTree } from '../catalog/program-tree.js';
 import type { ProgramName } from '../catalog/programs.js';
 import { exitAfterFlush, prepareStreams, processTerminal } from '../terminal/terminal.js';
 import { wantsDebug } from './debug-flag.js';
-import { reportFailure } from './failure-report.js';
+import { reportFailure } from '../terminal/failure-report.js';
 import { type Dispatcher, runCommandLine } from './main.js';
 import { describeCommand, loadPlugins, ownError } from './plugins.js';
 

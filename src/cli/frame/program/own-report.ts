@@ -6,7 +6,7 @@ import type { ManifestCommands } from '../catalog/manifest.js';
 import { textWidth } from '../catalog/wrap.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { wantsDebug } from './debug-flag.js';
-import { reportFailure } from './failure-report.js';
+import { reportFailure } from '../terminal/failure-report.js';
 
 /**
  * Reports why a command line did not run to its end, if the program was started as `etcdkit`. It

@@ -3,7 +3,7 @@ import { withSourcePositions } from '../../../base/platform/process/source-posit
 import { type Shortfall, shortfallsOf } from '../../../base/shortfall.js';
 import { printableMessage } from '../../../base/shown-key.js';
 import { CommandFailure, ExitCode, toolFailure } from '../../exit.js';
-import type { Terminal } from '../terminal/terminal.js';
+import type { Terminal } from './terminal.js';
 
 /**
  * Prints the error that ended a command, then a hint if there is one. Stack traces are shown only

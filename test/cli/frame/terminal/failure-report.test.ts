@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { CommandFailure } from '../../../../src/cli/exit.js';
-import { reportFailure } from '../../../../src/cli/frame/program/failure-report.js';
+import { reportFailure } from '../../../../src/cli/frame/terminal/failure-report.js';
 
 function report(error: unknown, debug = false) {
   let stderr = '';
