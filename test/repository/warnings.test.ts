@@ -25,7 +25,7 @@ const REASONS = {
 };
 
 const WARNS =
-  /['"`](Warning|Note)[:']|\bonWarning(\?\.)?\(|(?<![\w]|\bfunction )warn\(|[wW]arnings\.(push|add)\(|emitWarning\(/;
+  /['"`](Warning|Note)[:']|\bonWarning(\?\.)?\(|(?<![\w]|\bfunction )warn(\?\.)?\(|[wW]arnings\.(push|add)\(|emitWarning\(/;
 const COMMENT = /^\s*(\/\/|\/?\*)/;
 
 /** The server is left out, because it has no exit code for a request, and its log is etcd's. */

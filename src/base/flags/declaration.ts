@@ -52,7 +52,7 @@ export interface FlagExtras<Field extends string = string> {
    * declares `refuse`. By default the last value counts, but etcdkit's own flags for a text
    * without a default refuse too.
    */
-  readonly ifRepeated?: 'refuse' | 'warn';
+  readonly ifRepeated?: 'refuse';
   /**
    * Server only: the first etcd release with this flag, or several releases if the flag was
    * back-ported. etcdkit's own flags have none, and refuse an empty text.

@@ -152,7 +152,8 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
    * and otherwise "no change is known".
    */
   #noChanges({ summary, completeness }: ReadResult<HistorySummary>): string {
-    if (completeness.has('stale-database') || summary.isCompactionReported) return 'no change is known';
+    if (completeness.has('stale-database') || summary.isCompactionReported)
+      return 'no change is known';
     const isCompacted = summary.compacted > 1 && !this.#hasStart;
     const isPartial = isCompacted || completeness.shortfalls.length > 0;
     // For a single key, an empty list is proof even if some revisions are missing. A put in those

@@ -1,5 +1,5 @@
 import type { FlagValues } from '../../base/flags/declaration.js';
-import { requireNoShortfall } from '../../base/shortfall.js';
+import { requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
 import { shownText } from '../../base/shown-key.js';
 import { parseLabelSelector } from '../../tools/decoding/label-selector.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
@@ -39,18 +39,21 @@ export function selectionOf(flags: SelectionValues): Selection | undefined {
 
 /**
  * Is called at the end of a command, so that it does not succeed if objects may have been missed.
- * @param verdict as for `requireNoShortfall`
  * @throws ShortfallError if the selection has met encrypted objects whose labels it could not read
  */
-export function requireDecided({ content }: Selection, verdict?: string): void {
-  const [first] = content?.undecided ?? [];
-  if (first === undefined) return;
-  const more = (content?.undecided.size ?? 0) - 1;
-  const which = `${shownText(first)}${more > 0 ? ` and ${more} more` : ''}`;
+export function requireDecided(selection: Selection): void {
+  requireNoShortfall(undecidedShortfalls(selection));
+}
+
+/** Names the encrypted objects that a selection by labels could neither take nor rule out. */
+export function undecidedShortfalls({ content }: Selection): Shortfall[] {
+  const [first, ...others] = content?.undecided ?? [];
+  if (first === undefined) return [];
+  const which = `${shownText(first)}${others.length > 0 ? ` and ${others.length} more` : ''}`;
   const text = `encrypted objects may belong to the selection: ${which}`;
   const hint =
     '--encryption-provider-config decrypts them; --kind and --name select objects without reading them';
-  requireNoShortfall([{ kind: 'unread', text, hint }], verdict);
+  return [{ kind: 'unread', text, hint }];
 }
 
 /**

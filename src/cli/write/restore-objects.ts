@@ -2,8 +2,6 @@ import { formatGoDuration } from '../../base/go-format.js';
 import type { PlainValue } from '../../base/plain-value.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Shortfall } from '../../base/shortfall.js';
-import { shownText } from '../../base/shown-key.js';
-import type { Selection } from '../../tools/decoding/object-selector.js';
 import {
   type ObjectRestoreOptions,
   planSelection,
@@ -22,6 +20,7 @@ import {
   reportObject,
   resultText,
 } from '../kubernetes/restore-report.js';
+import { undecidedShortfalls } from '../kubernetes/selection-flags.js';
 import { canOffer, offerLeftOut, tellLeftOut } from './left-out.js';
 import { printReport, runWrite } from './write-keys.js';
 import type { WriteTarget } from './write-target.js';
@@ -69,18 +68,6 @@ export async function restoreSelection(
   if (!isOffered && undeleteWhole) await tellLeftOut(selected, target);
   report.requireComplete();
   return report;
-}
-
-/** Names the encrypted objects that a selection by labels could neither take nor rule out. */
-export function undecidedShortfalls({ content }: Selection): Shortfall[] {
-  const [first, ...others] = content?.undecided ?? [];
-  if (first === undefined) return [];
-  const which = `${shownText(first)}${others.length > 0 ? ` and ${others.length} more` : ''}`;
-  const hint =
-    '--encryption-provider-config decrypts them; --kind and --name select objects without reading them';
-  return [
-    { kind: 'unread', text: `encrypted objects may belong to the selection: ${which}`, hint },
-  ];
 }
 
 function hiddenShortfalls({ hiddenCount }: SourcedPlan): Shortfall[] {

@@ -29,10 +29,10 @@ export const REVERT_FLAGS = {
   time: timeFlag('revert to the state at this time, as --since does'),
   until: timeFlag('do not revert changes after this time'),
   'start-rev': valueFlag('uint', '0', 'revert the changes from this revision on', {
-    ifRepeated: 'warn',
+    ifRepeated: 'refuse',
   }),
   'end-rev': valueFlag('uint', '0', 'do not revert changes after this revision', {
-    ifRepeated: 'warn',
+    ifRepeated: 'refuse',
   }),
   timeline: {
     ...TIMELINE_FLAG.timeline,

@@ -26,10 +26,11 @@ import {
 import { CommandFailure, ExitCode } from '../exit.js';
 import { agrees } from '../frame/terminal/prompt.js';
 import { planText, remarksText, reportObject } from '../kubernetes/restore-report.js';
+import { undecidedShortfalls } from '../kubernetes/selection-flags.js';
 import { briefFields, nameText } from '../read/action-lines.js';
 import { fieldsText } from '../read/fields-text.js';
 import { canOffer, offerLeftOut, type SelectedChanges, tellLeftOut } from './left-out.js';
-import { objectListeners, undecidedShortfalls } from './restore-objects.js';
+import { objectListeners } from './restore-objects.js';
 import {
   keyCount,
   leftLines,

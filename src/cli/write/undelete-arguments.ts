@@ -43,7 +43,7 @@ export const UNDELETE_FLAGS = {
   ...LOG_FLAGS,
   rev: {
     ...SOURCE_FLAGS.rev,
-    ifRepeated: 'warn' as const,
+    ifRepeated: 'refuse' as const,
     description:
       'revision at which the keys existed (default: the latest of --from; for --namespace and --name, the last before their deletion)',
   },

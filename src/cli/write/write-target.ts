@@ -4,7 +4,6 @@ import type { Client } from '../../client/client.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import type { ApiServer } from '../../tools/kubernetes/objects/api-server.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
-import { namesCluster } from '../../tools/sources/endpoint-text.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import type { ApplyOptions } from '../../tools/write/apply-plan.js';
 import type { Acceptance } from '../../tools/write/write-shortfalls.js';
@@ -101,7 +100,8 @@ export async function writeTarget(
   const kubeconfig = String(
     ('kubeconfig' in flags && (flags.kubeconfig || session.context?.kubeconfig)) || 'none',
   );
-  const connection = undoFlags(session, input, terminal, { place, kubeconfig });
+  // With these flags a printed command, such as the undo, reaches the same cluster.
+  const connection = [...clusterFlags(input), ...(place ? [`--to=${place}`] : [])];
   return {
     client,
     cluster: new ClusterSource({
@@ -137,29 +137,6 @@ export async function writeTarget(
       await terminal.outDrained?.();
     },
   };
-}
-
-/** Returns the flags with which a printed command, such as the undo, reaches the same cluster. */
-function undoFlags(
-  session: Session,
-  input: CommandLine,
-  { environment }: Terminal,
-  { place, kubeconfig }: { readonly place: string; readonly kubeconfig: string },
-): string[] {
-  // The variable ETCDCTL_ENDPOINTS can override the endpoints of the context. The user is warned of
-  // that, and may unset the variable before running the undo. The undo must still go to the cluster
-  // that was written to, so it then names that cluster with `--to`.
-  const endpoints = session.endpoints.join();
-  const isDiverted =
-    session.context !== undefined &&
-    endpoints === environment.ETCDCTL_ENDPOINTS &&
-    endpoints !== String(session.context.endpoints) &&
-    namesCluster(endpoints);
-  const words = clusterFlags(input);
-  if (place || isDiverted) words.push(`--to=${place || endpoints}`);
-  if (isDiverted && kubeconfig !== 'none' && !input.flags.kubeconfig)
-    words.push(`--kubeconfig=${kubeconfig}`);
-  return words;
 }
 
 function lostLeasesOf({ flags }: CommandLine): WriteTarget['lostLeases'] {

@@ -35,8 +35,7 @@ export interface ParsedArguments<Declared extends Flags = NoFlags> {
   readonly switches: ReadonlySet<string>;
   /**
    * Names of the flags that were given twice, so that a later value replaced an earlier one. Only
-   * flags that take one string, or whose declaration says in `ifRepeated` whether to warn or to
-   * refuse, are listed.
+   * flags that take one string, or that declare `ifRepeated`, are listed.
    */
   readonly replaced: ReadonlySet<string>;
   readonly positionals: readonly string[];

@@ -5,13 +5,12 @@
 
 import { AmbiguousValueError } from '../../../base/duration.js';
 import { isError } from '../../../base/errors.js';
-import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import { declaredFlags, type ManifestCommand } from '../catalog/manifest.js';
 import { PROGRAMS } from '../catalog/programs.js';
 import { AmbiguousCluster } from '../connection/named-twice.js';
-import { flagText, withoutPassword } from './meant-line.js';
+import { lineText } from './repeated-line.js';
 import { type MeantFlag, readTypedLine } from './typed-line.js';
 
 /**
@@ -27,13 +26,10 @@ export function linesOfReadings(
   if (!(error instanceof AmbiguousValueError || error instanceof AmbiguousCluster))
     return linesOfReadings(error.cause, command, argv);
   const declared = { ...PROGRAMS.etcdkit.globalFlags, ...declaredFlags(command.flags) };
-  const { words, flags, tail } = readTypedLine(argv, declared, []);
-  const shown = (word: string): string => shellWord(withoutUrlSecrets(word));
-  const own = (command.id === 'user:add' ? words.map(withoutPassword) : words).map(shown);
-  const lineWith = (meant: readonly MeantFlag[]): string =>
-    ['etcdkit', ...command.id.split(':'), ...own, ...meant.map(flagText), ...tail.map(shown)].join(
-      ' ',
-    );
+  const typed = readTypedLine(argv, declared, []);
+  const { flags } = typed;
+  const lineWith = (meant: MeantFlag[]): string =>
+    lineText(command.id.replaceAll(':', ' '), { ...typed, flags: meant });
   if (error instanceof AmbiguousValueError) {
     const rewritten = error.readings.map((rewrite) =>
       flags.map((flag) =>

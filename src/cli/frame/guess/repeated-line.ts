@@ -1,8 +1,8 @@
 import type { Flags } from '../../../base/flags/declaration.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
-import { flagText } from './meant-line.js';
-import { readTypedLine } from './typed-line.js';
+import { flagText, withoutPassword } from './meant-line.js';
+import { readTypedLine, type TypedLine } from './typed-line.js';
 
 /**
  * Returns the running command with a further flag, ready to paste, and without its secrets.
@@ -15,8 +15,19 @@ export function repeatedLine(
   declared: Flags,
   flag: string,
 ): string {
-  const { words, flags, tail } = readTypedLine(argv, declared, []);
+  const typed = readTypedLine(argv, declared, []);
+  return lineText(command, typed, [flag]);
+}
+
+/** Writes out a line that was read, without its secrets. `added` are words after its flags. */
+export function lineText(
+  command: string,
+  { words, flags, tail }: Pick<TypedLine, 'words' | 'flags' | 'tail'>,
+  added: readonly string[] = [],
+): string {
   const shown = (word: string): string => shellWord(withoutUrlSecrets(word));
-  const typed = [...words.map(shown), ...flags.map(flagText)];
-  return ['etcdkit', command, ...typed, flag, ...tail.map(shown)].join(' ');
+  const own = (command === 'user add' ? words.map(withoutPassword) : words).map(shown);
+  return ['etcdkit', command, ...own, ...flags.map(flagText), ...added, ...tail.map(shown)].join(
+    ' ',
+  );
 }

@@ -11,9 +11,9 @@ import type { Invocation } from '../bases/base-command.js';
 import type { ManifestCommands } from '../catalog/manifest.js';
 import { programTree } from '../catalog/program-tree.js';
 import type { ProgramName } from '../catalog/programs.js';
+import { reportFailure } from '../terminal/failure-report.js';
 import { exitAfterFlush, prepareStreams, processTerminal } from '../terminal/terminal.js';
 import { wantsDebug } from './debug-flag.js';
-import { reportFailure } from '../terminal/failure-report.js';
 import { type Dispatcher, runCommandLine } from './main.js';
 import { describeCommand, loadPlugins, ownError } from './plugins.js';
 

@@ -4,9 +4,9 @@ import { ParseError } from '../args/flag-set.js';
 import { firstScreen } from '../catalog/first-screen.js';
 import type { ManifestCommands } from '../catalog/manifest.js';
 import { textWidth } from '../catalog/wrap.js';
+import { reportFailure } from '../terminal/failure-report.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { wantsDebug } from './debug-flag.js';
-import { reportFailure } from '../terminal/failure-report.js';
 
 /**
  * Reports why a command line did not run to its end, if the program was started as `etcdkit`. It
