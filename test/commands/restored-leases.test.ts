@@ -45,7 +45,7 @@ describe('backup restore --into', () => {
   it('carries leases into another cluster, unless it is told not to', async () => {
     const { other, restore } = await scene();
     expect((await restore(other, '--dry-run')).exitCode).toBe(0);
-    expect((await restore(other, '--with-leases=false')).exitCode).toBe(1);
+    expect((await restore(other, '--with-leases=false')).exitCode).toBe(7);
     expect((await restore(other, '--without-leases')).exitCode).toBe(0);
     expect(await other.leased()).toEqual([0n, 0]);
     expect((await other.client.lease.list()).leases).toEqual([]);
@@ -60,7 +60,7 @@ describe('backup restore --into', () => {
     await own.client.lease.revoke(LEASE);
     const refused = await restore(own);
     expect(refused).toMatchObject({
-      exitCode: 1,
+      exitCode: 7,
       stdout: expect.stringContaining('--with-leases'),
     });
     expect(await own.leased()).toBeUndefined();

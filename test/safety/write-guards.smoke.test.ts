@@ -297,7 +297,10 @@ it('delete-moved deletes only moved keys: after the promotion, on request, and i
   expectRefusal(await run(line), 'nothing was changed');
   await succeed(`${line} --yes --dry-run`);
   await source.change('a/late=1');
-  expectRefusal(await run(`${line} --yes`), 'after the promotion');
+  expect(await run(`${line} --yes`)).toMatchObject({
+    exitCode: 7,
+    stderr: expect.stringContaining('after the promotion'),
+  });
   // The request for a further slice counts nothing first, so only its comparison guards the key.
   const calls = new AuthCalls(standby.endpoint);
   onTestFinished(() => calls.close());

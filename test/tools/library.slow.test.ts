@@ -83,7 +83,8 @@ it('a restore names each key that it leaves, and changes nothing outside the pre
     await opened(backups, { prefix: 'p/' }),
     await opened(cluster, { prefix: 'p/' }),
   ];
-  const plan = await planRestore(backup, live);
+  await expect(applyRestore(await planRestore(backup, live))).rejects.toThrow('in conflict');
+  const plan = await planRestore(backup, live, { keepExisting: true });
   await client.put('p/raced', 'new');
   const outcomes: string[] = [];
   const result = await applyRestore(plan, {

@@ -1,9 +1,11 @@
-import { requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
+import { counted } from '../../base/counted.js';
+import { requireNoShortfall, type Shortfall, type ShortfallKind } from '../../base/shortfall.js';
+import { shownKey } from '../../base/shown-key.js';
 import type { ConditionalWrite, WriteResult } from '../../client/bulk-write.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RestorePlan } from '../kubernetes/objects/object-restore-plan.js';
 import type { RestoreResult } from '../kubernetes/objects/object-writer.js';
-import { type Decisions, type Remedies, stopsPlan, writeShortfalls } from './write-shortfalls.js';
+import { type Decisions, type Remedies, stopsPlan, withRemedy } from './write-shortfalls.js';
 
 /*
  * What can become of a key in a write, and the report in which `apply-plan.ts` collects that. The
@@ -29,6 +31,16 @@ export const REASONS = {
 
 export type KeyResult = WriteResult | keyof typeof REASONS;
 export type Reasons = Readonly<Partial<Record<KeyResult, string>>>;
+
+/** The ways in which a source may lack keys, although what it has is not damaged. */
+const INCOMPLETE: readonly ShortfallKind[] = [
+  'missing-in-log',
+  'lost-changes',
+  'unread',
+  'unconfirmed',
+];
+
+const CONFLICTS: readonly KeyResult[] = ['kept', 'newer', 'held', 'changed-again'];
 
 export interface PlannedWrite extends ConditionalWrite {
   /**
@@ -148,4 +160,46 @@ export class WriteReport {
     if (this.notWritten.length < MAX_NAMED_KEYS)
       this.notWritten.push({ key: Buffer.from(key), result, reason });
   }
+}
+
+/** Returns the shortfalls of a report that the user has not accepted. */
+function writeShortfalls(
+  report: WriteReport,
+  accepted: Decisions,
+  remedies: Remedies,
+): Shortfall[] {
+  const found: Shortfall[] = [];
+  const add = (kind: ShortfallKind, results: readonly KeyResult[], what: string, hint?: string) => {
+    const count = report.count(...results);
+    if (count === 0) return;
+    const first = report.notWritten.find(({ result }) => results.includes(result));
+    const example = first ? ` (${shownKey(first.key)}${count > 1 ? ', ...' : ''})` : '';
+    found.push({ kind, text: `${what}: ${counted(count, 'key')}${example}`, hint });
+  };
+  const remedy = accepted.overwrites
+    ? 'a client has changed them meanwhile; stop that, and repeat the command'
+    : remedies.keepsExisting;
+  if (!accepted.keepsExisting) add('conflict', CONFLICTS, 'in conflict', remedy);
+  if (!accepted.skipsLostLeases)
+    add('lost-lease', ['no-lease'], 'the lease is gone', remedies.skipsLostLeases);
+  add(
+    'not-written',
+    ['too-large'],
+    'too large to be written',
+    "raise the server's --max-request-bytes and, above 2 MiB, that of this command; then repeat it",
+  );
+  add(
+    'not-written',
+    ['deleted-again'],
+    'deleted again',
+    'a client is still deleting keys, or their lease has ended; stop that, and repeat the command',
+  );
+  add('not-written', ['refused', 'object'], 'not written');
+  for (const each of report.found) {
+    if (each.kind === 'conflict') {
+      if (!accepted.keepsExisting) found.push(withRemedy(each, remedies.keepsExisting));
+    } else if (!INCOMPLETE.includes(each.kind)) found.push(each);
+    else if (!accepted.allowsIncomplete) found.push(withRemedy(each, remedies.allowsIncomplete));
+  }
+  return found;
 }

@@ -57,16 +57,20 @@ describe.each(HISTORIES)('a deletion that is known %s', (history) => {
   it.each([
     ['/app/db/host', ['/app/db/host']],
     ['/app/mode', ['/app/mode']],
-    ['/app/db', ['/app/db/host', '/app/db/port']],
+    ['/app/db/', ['/app/db/host', '/app/db/port']],
     ['/app/ --prefix', KEYS],
     ['-n=shop', [MAP, NAMESPACE]],
     ['-n=shop configmap/app', [MAP]],
   ])('is taken back by undelete %s, also a second time', async (words, deleted) => {
     const { undelete, missing } = await lose(deleted, history);
-    // Further keys of a prefix may have lived only inside a gap, so the result may be incomplete.
-    const mayLackKeys = history === 'only as a gap' && deleted.includes('/app/db/port');
+    // Keys may have changed inside a gap, and further ones may have lived only there.
+    const isInDoubt = history === 'only as a gap' && words.startsWith('/');
+    if (isInDoubt) {
+      await output(undelete(words), 7);
+      expect(await missing()).toHaveLength(deleted.length);
+    }
     for (const _ of ['once', 'again']) {
-      await output(undelete(words), mayLackKeys ? 7 : 0);
+      await output(undelete(isInDoubt ? `${words} --allow-incomplete` : words));
       expect(await missing()).toEqual([]);
     }
   });
@@ -90,12 +94,12 @@ it('leaves an older deletion alone when a restore from the latest backup is repe
   }
 });
 
-it('only warns of an older deletion in a snapshot that the user has chosen', async () => {
+it('names an older deletion in a snapshot that the user has chosen', async () => {
   const { member, snapshot, undelete } = await lose(['/app/db/port'], 'only as a gap');
   await member.del('/app/mode');
   await member.save(snapshot);
   expect(await undelete('/app/ --prefix', snapshot)).toMatchObject({
-    exitCode: 0,
+    exitCode: 1,
     stderr: expect.stringMatching(/deleted earlier: \/app\/mode; --rev \d+/),
   });
 });
@@ -105,7 +109,7 @@ it('says how to reset a key that was created again before the latest backup', as
   await member.put('/app/db/host', 'default');
   await member.backUp(store);
   const { exitCode, stderr } = await undelete('/app/db/host');
-  expect(exitCode).toBe(0);
+  expect(exitCode).toBe(1);
   await output(undelete(`/app/db/host ${/--rev \d+ --overwrite/.exec(stderr)}`));
   expect(String((await member.client.get('/app/db/host'))?.value)).toBe('value');
 });

@@ -186,9 +186,12 @@ it('serve --read-only warns about a snapshot that does not match its hash', asyn
   expect(String(first)).toContain('does not match its hash');
 });
 
-it('exec warns about a seed without keys', async () => {
+it('exec refuses a seed without keys', async () => {
   const argv = [`--seed=${await fileWith('')}`, '--', process.execPath, '-e', '0'];
-  expect((await runCommand(Exec, argv)).stderr).toContain('has no keys');
+  expect(await runCommand(Exec, argv)).toMatchObject({
+    exitCode: 3,
+    stderr: expect.stringContaining('the input is empty'),
+  });
 });
 
 describe('a passphrase', () => {

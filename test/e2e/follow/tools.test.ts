@@ -40,7 +40,9 @@ it('writes forwarded calls, promote and delete-moved to the audit log', async ()
   const log = join(await tempDir(), 'audit.log');
   const { follower } = await partialCopy([`--audit-log=${log}`]);
   expect(await promote(follower.endpoint)).toMatchObject({ exitCode: 0 });
-  expect(await command(follower.endpoint, 'delete-moved')).toMatchObject({ exitCode: 0 });
+  expect(await command(follower.endpoint, 'delete-moved', '--dry-run')).toMatchObject({
+    exitCode: 0,
+  });
   await follower.stop();
   const lines = (await readFile(log, 'utf8')).trim().split('\n');
   expect(lines.map((line) => JSON.parse(line))).toEqual(
