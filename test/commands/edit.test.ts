@@ -137,7 +137,10 @@ it('holders lists each holder before its waiters, and a key that blocks a lock',
   for (const path of ['kube-system/scheduler', 'kube-node-lease/n1']) {
     await client.put(`/registry/leases/${path}`, stored('Lease', path, { spec }));
   }
-  expect((await run(Holders, 'held.db')).stderr).toMatch(/with held.db\n.*holders '' held.db\n$/);
+  expect(await run(Holders, 'held.db')).toMatchObject({
+    exitCode: 128,
+    stderr: expect.stringMatching(/holders .*--from.held.db/),
+  });
   const { stdout } = await run(Holders);
   expect(
     stdout

@@ -83,9 +83,11 @@ revision ${first + 2} h/ab: created, 5 bytes
     expect(prefix.stdout.split('\n')[0]).toBe(compacted.split('\n')[1]);
   }
   const early = await run(['history', 'h/a', '--to', String(first)]);
-  expect(early.stdout).toBe(
-    `no changes up to revision ${first}; those before revision ${first + 1} are compacted\n`,
-  );
+  expect(early).toMatchObject({
+    stdout: `no change is known up to revision ${first}\n`,
+    stderr: expect.stringContaining('compacted'),
+    exitCode: 7,
+  });
   const lines = (await run(['history', 'h/a', '-w', 'jsonl'])).stdout.trim().split('\n');
   expect(lines.map((line) => JSON.parse(line)).slice(1)).toEqual([
     {

@@ -62,7 +62,9 @@ it('history reads across backups, and names the revisions that none has', async 
     [cluster, [5, 6], [[1, 4]]],
   ] as const) {
     const gaps: number[][] = [];
-    const source = await opened(location);
+    // A store whose latest state is empty is opened only at a named revision.
+    const source = await opened(location, { revision: 6 });
+    await expect(all(history(source, { from: 1 }))).rejects.toThrow('are not known');
     const changes = await all(history(source, { onGap: (...gap) => gaps.push(gap) }));
     expect([changes.map(({ revision }) => revision), gaps]).toEqual([revisions, missing]);
     expect(changes.at(-1)).toMatchObject({

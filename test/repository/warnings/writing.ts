@@ -7,7 +7,9 @@ export const WRITE_WARNINGS: Record<string, string[]> = {
   'cli/ui/take-back.ts': [
     'only times join these revisions: it stands beside a command that shows its plan and asks',
   ],
-  'cli/write/import-file.ts': ['prints those of tools/write/import/'],
+  'cli/write/import-file.ts': [
+    "further fields of several records, or Consul's flags, are not imported: etcd has no place for them, and each key is written with its whole value. Also prints the warning of csv-records.ts",
+  ],
   'cli/write/left-out.ts': [
     'an action seems to have unselected changes: all selected ones are taken back, and actions are a guess',
     'more such actions: the same',
@@ -32,11 +34,6 @@ export const WRITE_WARNINGS: Record<string, string[]> = {
   ],
   'tools/write/import/csv-records.ts': [
     'a leading apostrophe is not stored: that is how spreadsheets and get mark a cell as text',
-  ],
-  'tools/write/import/record-decoder.ts': [
-    'gives the line of the warning of csv-records.ts',
-    'other fields of several records are not imported: each key is written with its whole value',
-    "Consul's flags are not imported: etcd has none, and each key is written with its whole value",
   ],
   'tools/write/undelete-choice.ts': [
     'the named revision has itself deleted keys: its state has other keys to restore, and all of them come back',
