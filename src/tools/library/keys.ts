@@ -6,6 +6,7 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { diffQuestion } from '../read/diff-question.js';
 import { historyQuestion } from '../read/history-question.js';
 import { read } from '../read/read.js';
+import { isJoined } from '../sources/abilities.js';
 import { Completeness, requireLastChanges } from '../sources/completeness.js';
 import { spanText } from '../sources/gaps.js';
 import { openSource } from '../sources/open/open-source.js';
@@ -89,9 +90,11 @@ export async function* history(
     const start = Math.max(1, from);
     const before = compacted >= start ? [{ from: start, to: compacted }] : [];
     for (const gap of [...before, ...gaps]) onGap?.(gap.from, gap.to);
-    const others = completeness.shortfalls.filter(({ kind }) => kind !== 'lost-changes');
-    requireCurrent(new Completeness(others));
-    completeness.refuse('unusable-backup');
+    // Nothing can prove that a history goes on across a gap, so that doubt is a part of the gap.
+    const doubts = gaps.length > 0 && isJoined(whole) ? whole.joinDoubts() : [];
+    const isOfGap = ({ kind, text }: Shortfall): boolean =>
+      kind === 'lost-changes' || doubts.some((doubt) => doubt.text === text);
+    requireCurrent(new Completeness(completeness.shortfalls.filter((each) => !isOfGap(each))));
     // Without `from`, the caller has asked for the history from its oldest revision on.
     const unaccepted = onGap ? [] : [...(from > 0 ? before : []), ...gaps];
     requireNoShortfall(
