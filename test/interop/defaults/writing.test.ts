@@ -1,3 +1,4 @@
+import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { applyRestore, history, openSource, planRestore } from '../../../src/tools.js';
@@ -267,6 +268,24 @@ describeReleases('the commands that write keys', ['main'], (release) => {
     await expect(read({ from: first })).rejects.toMatchObject(kindOf('lost-changes'));
     await read({ from: first, onGap: () => {} });
     await read({});
+  });
+
+  it('revert writes nothing from a directory without its WAL that ends at a gap', async () => {
+    const old = await startRealEtcd({ release });
+    change(old, '/stays=1', '/wal/a=1');
+    await old.terminate();
+    const copy = await tempDir();
+    await cp(join(old.dataDir, 'member/snap'), join(copy, 'member/snap'), { recursive: true });
+    const cluster = await startRealEtcd({ release, dataDir: old.dataDir, ports: old.ports });
+    onTestFinished(() => cluster.stop());
+    const first = change(cluster, '/wal/a=2');
+    const last = change(cluster, '/wal/a=3');
+    cluster.ctl(['compaction', `${last}`, '--physical']);
+    const line = `revert --rev=${first}..${last} --from=${copy} --yes`;
+    const { code, stderr } = await run(cluster, line);
+    expect([code, change(cluster)], stderr).toEqual([7, last]);
+    expect(await run(cluster, `${line} --allow-incomplete`)).toMatchObject({ code: 0 });
+    expect(contents(cluster, '/wal/')).toEqual(['/wal/a=1']);
   });
 
   it('write nothing from a history with a gap, unless the gap is named or accepted', async () => {
