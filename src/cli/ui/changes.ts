@@ -304,7 +304,7 @@ export class Changes {
       changes,
       more: count - changes.length,
       compacted,
-      gaps,
+      gaps: gaps.map(({ from, to, hasDeletion }) => ({ from, to, hasDeletion })),
       since: isAll ? undefined : from,
     };
   }
