@@ -4,8 +4,8 @@ import type { BaseCommand, Invocation } from '../../src/cli/frame/bases/base-com
 import { readManifest } from '../../src/cli/frame/catalog/manifest.js';
 import { programTree } from '../../src/cli/frame/catalog/program-tree.js';
 import type { ProgramName } from '../../src/cli/frame/catalog/programs.js';
-import { reportFailure } from '../../src/cli/frame/terminal/failure-report.js';
 import { type Dispatcher, runCommandLine } from '../../src/cli/frame/program/main.js';
+import { reportFailure } from '../../src/cli/frame/terminal/failure-report.js';
 
 type CommandClass = new (
   argv: readonly string[],

@@ -130,7 +130,9 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
     await cluster.backUp(backups);
     await cluster.compact();
     await cluster.backUp(backups);
-    await output(run(`undelete -n shop --since=${since} --from=${backups} --settle=0s --allow-incomplete`));
+    await output(
+      run(`undelete -n shop --since=${since} --from=${backups} --settle=0s --allow-incomplete`),
+    );
     expect(await value(PRICES)).toContain('good');
   });
 
