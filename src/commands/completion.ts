@@ -13,7 +13,7 @@ export default class Completion extends BaseCommand<typeof FLAGS> {
   static override summary = 'Prints a script for tab completion in a shell';
   static override description =
     'Prints a script that lets a shell complete commands, flags and their values, and also keys, ids, users and roles from the server.';
-  static override knownAs = ['autocomplete => bash', 'autocomplete SHELL => SHELL'];
+  static override knownAs = ['autocomplete [SHELL=bash] => SHELL'];
   static override usage = 'completion [bash|zsh|fish|powershell]';
   static override examples = [
     '# bash, in ~/.bashrc\nsource <(<%= config.bin %> completion bash)',

@@ -198,5 +198,8 @@ it.each<[string, (client: Client) => Promise<unknown>]>([
   await cp(at('ours-etcd', ETCD), join(directory, ETCD));
   expectRefusal(await run(restore), 'cannot tell whether');
   await cp(join(exported, ETCD), join(directory, ETCD));
-  await succeed(restore);
+  // The databases are equal now. Without the WAL, the user must still name the one to take as it is.
+  const { exitCode, stderr } = await run(restore);
+  expect(exitCode).toBe(7);
+  await succeed(restore.replace(directory, `${/name the file (\S+)/.exec(stderr)?.[1]}`));
 });

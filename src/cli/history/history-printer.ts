@@ -99,6 +99,7 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
     const { summary } = result;
     await this.#flush();
     const deletions = await deletionReports(summary, input, names, this.#isToEnd);
+    for (const line of summary.earlierTimelines) terminal.error(`${line}\n`);
     if (format !== undefined) return writeOutput(terminal, [endRecord(summary, deletions, format)]);
     const text = endText(summary, deletions, this.#noChanges(result));
     await writeOutput(terminal, [text + (this.#view?.endText(summary.timelineFlags) ?? '')]);
@@ -166,13 +167,12 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
     return isPartial && !isProved ? 'no change is known' : 'no changes';
   }
 
-  *#hints({ count, hasUnreadLog, earlierTimelines }: HistorySummary): Generator<string> {
+  *#hints({ count, hasUnreadLog }: HistorySummary): Generator<string> {
     const { first, asksForTimes } = this.#options;
     if (count === 0 && this.#isOneKey && first === undefined && this.#isToEnd) {
       const source = asksForTimes ? ', and --from names a source without a key' : '';
       yield `--prefix shows all keys that begin with this one${source}`;
     }
-    yield* earlierTimelines;
     if (hasUnreadLog) yield '--start-rev 1 and --since also read what only the WAL has';
   }
 }

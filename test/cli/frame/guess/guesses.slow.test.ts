@@ -218,7 +218,7 @@ const VALUES: Record<string, string> = {
   ...FILLED,
   ...{ NUMBER: '2', SECONDS: '60', REV: '2', REVISIONS: '2', KIND: 'cm', NAME: 'prod' },
   ...{ SNAPSHOT: 'old.db', BACKUPS: 'backups', FILE: 'keys.yaml', GLOB: '/app/*', PATTERN: '*o*' },
-  ...{ FIRST: 'old.db', SECOND: 'old.db' },
+  ...{ FIRST: 'old.db', SECOND: 'old.db', SHELL: 'zsh' },
   ...{ FOLDER: '/app', NEW_FOLDER: '/copy', NEW_DIR: 'made.etcd', URL: 'http://127.0.0.1:1' },
 };
 
