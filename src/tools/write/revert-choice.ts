@@ -80,7 +80,10 @@ export async function chooseRevert(
  * key has changed in the revisions that are in doubt.
  * @throws DoubtfulSpanError
  */
-async function certainRuns(request: RevertChoice, ends: SpanEnds): Promise<RevisionRun[]> {
+export async function certainRuns(
+  request: Omit<RevertChoice, 'changes'>,
+  ends: SpanEnds,
+): Promise<RevisionRun[]> {
   const { source, selection, decoding, onNotice } = request;
   const times = { onNotice, decoding, registryPrefix: selection?.registryPrefix };
   const span = await runsBetween(source, ends, times);

@@ -12,8 +12,9 @@ import type { TimeOptions, WantedState } from '../sources/time/time-report.js';
 import { certainState } from './certain-state.js';
 import { findDeletionInBackups, isStateMeant } from './deletion-in-backups.js';
 import { lastChange, prefixHint } from './last-change.js';
-import { runsBetween, type SpanEnds } from './runs-between.js';
-import type { ChosenChanges } from './touched-keys.js';
+import { certainRuns, DoubtfulSpanError } from './revert-choice.js';
+import type { SpanEnds } from './runs-between.js';
+import type { ChosenChanges, RevisionRun } from './touched-keys.js';
 import type { Acceptance } from './write-shortfalls.js';
 
 /*
@@ -61,14 +62,31 @@ export type Undeletion =
     };
 
 /**
+ * Returns the revisions of `--since` and `--until`.
+ * @throws ShortfallError if a selected key may have been deleted just outside that period
+ */
+async function runsOfPeriod(request: UndeleteRequest): Promise<RevisionRun[]> {
+  try {
+    return await certainRuns({ ...request, onlyDeletions: true }, request.period);
+  } catch (error) {
+    if (!(error instanceof DoubtfulSpanError)) throw error;
+    const hint = '--allow-incomplete restores what is in doubt too, and --rev takes one state';
+    if (!request.allowsIncomplete)
+      requireNoShortfall(
+        [{ kind: 'unconfirmed', text: error.message, hint }],
+        'nothing was written',
+      );
+    return [error.readings.wide];
+  }
+}
+
+/**
  * Reads a source to find out what `undelete` brings back.
  * @throws ToolError if there is no such deletion or state
  */
 export async function chooseUndeletion(request: UndeleteRequest): Promise<Undeletion> {
-  const { source, range, selection, wanted, period, decoding, onNotice } = request;
-  const times = { decoding, registryPrefix: selection?.registryPrefix, onNotice, writes: true };
-  if (period.since)
-    return { kind: 'deletions', range, runs: (await runsBetween(source, period, times)).runs };
+  const { source, range, selection, wanted, period, decoding } = request;
+  if (period.since) return { kind: 'deletions', range, runs: await runsOfPeriod(request) };
   const isStateChosen = !isLatest(wanted.state) || wanted.moment !== undefined;
   if (!isStateChosen) await requireLastChanges(source);
   const last = selection || isStateChosen ? undefined : await lastDeletion(request);

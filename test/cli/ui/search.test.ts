@@ -23,8 +23,8 @@ it('says which values it has not searched', async () => {
   expect(await search(source, { q: 'needle' }, signal)).toEqual({
     ...nothing,
     notes: [
-      'Secrets whose contents were not searched: 1 (see --show-secrets)',
-      'encrypted values that were not searched: 1 (see --encryption-provider-config)',
+      expect.stringMatching(/^1 encrypted value was not searched.*--encryption-provider-config/),
+      'the contents of 1 Secret were not searched; --show-secrets includes them',
     ],
   });
 });

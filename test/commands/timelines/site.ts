@@ -49,7 +49,7 @@ const COMMANDS = {
 };
 
 const GAP_OR_DOUBT =
-  /are in no backup|cannot confirm that the later|the history begins with timeline/;
+  /are in no backup|cannot confirm that the later/;
 
 export interface ListedAction {
   readonly command?: string;

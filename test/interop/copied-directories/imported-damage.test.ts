@@ -346,7 +346,7 @@ describe.skipIf(!hasRealEtcd)('imported damage', () => {
     const refusal = { exitCode: 1, stderr: expect.stringContaining('does not match its WAL') };
     expect(await machine.export()).toMatchObject(refusal);
     const words = [machine.data, `--data-dir=${machine.data}.restored`, '--skip-hash-check'];
-    expect((await runCommand(SnapshotRestore, words, OWN)).stderr).toContain(MISMATCH);
+    expect(await runCommand(SnapshotRestore, words, OWN)).toMatchObject(refusal);
     const to = `${machine.data}.new`;
     await runCommand(Salvage, [machine.data, `--to=${to}`, '--format=etcd'], OWN);
     await machine.replaceWith(to);

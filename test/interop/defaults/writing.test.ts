@@ -218,6 +218,34 @@ describeReleases('the commands that write keys', ['main'], (release) => {
     expect([(await run(etcd, all)).code, names()]).toEqual([0, []]);
   });
 
+  it('undelete refuses a time that leaves a deletion in doubt, and no other', async () => {
+    const now = Date.now();
+    const ago = (seconds: number) => new Date(now - 1000 * seconds).toISOString();
+    const path = 'leases/kube-system/kube-scheduler';
+    const renew = (seconds: number) => {
+      const spec = { holderIdentity: 'a', renewTime: ago(seconds) };
+      const lease = objectAt(path, { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', spec });
+      own.ctl(['put', `/registry/${path}`, lease]);
+    };
+    const own = await startRealEtcd();
+    onTestFinished(() => own.stop());
+    for (const key of ['/app/theirs', '/app/ours']) own.ctl(['put', key, '1']);
+    for (const seconds of [41, 40, 30]) renew(seconds);
+    own.ctl(['del', '/app/theirs']);
+    renew(20);
+    own.ctl(['del', '/app/ours']);
+    for (const seconds of [10, 0]) renew(seconds);
+
+    const undelete = async (words: string) => {
+      const { code } = await run(own, `undelete ${words} --since=${ago(25)}`);
+      return [code, contents(own, '/app/')];
+    };
+    expect(await undelete('/app/')).toEqual([7, []]);
+    expect(await undelete('/app/ours')).toEqual([0, ['/app/ours=1']]);
+    const both = ['/app/ours=1', '/app/theirs=1'];
+    expect(await undelete('/app/ --allow-incomplete')).toEqual([0, both]);
+  });
+
   it('wal replay asks before it changes keys of the target, and only then', async () => {
     const source = await startRealEtcd({ release, flags: ['--initial-cluster-token=replayed'] });
     onTestFinished(() => source.stop());

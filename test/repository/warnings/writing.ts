@@ -35,6 +35,11 @@ export const WRITE_WARNINGS: Record<string, string[]> = {
   'tools/write/import/csv-records.ts': [
     'a leading apostrophe is not stored: that is how spreadsheets and get mark a cell as text',
   ],
+  'tools/write/import/record-decoder.ts': [
+    'gives the line of the warning of csv-records.ts',
+    'other fields of several records are not imported: each key is written with its whole value',
+    "Consul's flags are not imported: etcd has none, and each key is written with its whole value",
+  ],
   'tools/write/undelete-choice.ts': [
     'the named revision has itself deleted keys: its state has other keys to restore, and all of them come back',
   ],
