@@ -44,7 +44,7 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, given } = input;
     const { terminal } = this;
-    const names = copyNames('cp', input, terminal);
+    const names = await copyNames('cp', input, terminal);
     const format = this.requireFormat();
     const { request, wanted } = await stateRequest(flags.from, { terminal, flags, format });
     // A copy of the cluster's own present keys needs no second source.

@@ -38,7 +38,7 @@ export default class Mv extends ClientCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, given } = input;
     const { terminal } = this;
-    const names = copyNames('mv', input, terminal);
+    const names = await copyNames('mv', input, terminal);
     this.requireFormat();
     if (flags.from !== '' && !namesCluster(flags.from)) {
       throw badArguments('mv deletes the old keys, so --from needs an endpoint or context:NAME', {

@@ -2,7 +2,7 @@ import type { Flags } from '../../base/flags/declaration.js';
 import { isPresent } from '../../base/platform/files/path-kinds.js';
 import { shellWord } from '../../base/shell-word.js';
 import { isIpAddress } from '../../protocol/net/address.js';
-import { badArguments, CommandFailure } from '../exit.js';
+import { badArguments } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 import type { Context } from '../frame/connection/contexts-file.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
@@ -24,7 +24,8 @@ export async function requireDirectoryName(
 ): Promise<void> {
   const to = String(input.flags.to);
   if (to === '' || to === '-' || /[/\\]/.test(to) || isPresent(to)) return;
-  const contexts = await contextsOf(input, terminal);
+  const { usableContexts } = await import('../frame/connection/contexts-file.js');
+  const contexts = await usableContexts(input, terminal);
   const isHost =
     isIpAddress(to) ||
     HOST_NAME.test(to) ||
@@ -34,18 +35,6 @@ export async function requireDirectoryName(
   const [what, cluster] = contexts.has(to) ? ['a context', `context:${to}`] : ['a host', address];
   throw badArguments(`--to ${to} could be ${what} or a new directory. Nothing was restored.`, {
     hint: `for the keys of the running cluster: --to=${shellWord(cluster)} --all-keys\nfor a data directory on this machine: --to=${shellWord(`./${to}`)}`,
-  });
-}
-
-async function contextsOf(
-  { flags, given }: ParsedArguments<Flags>,
-  { environment }: Terminal,
-): Promise<ReadonlyMap<string, Context>> {
-  const { ContextsFile } = await import('../frame/connection/contexts-file.js');
-  return new ContextsFile({ values: flags, given }, environment).all().catch((error: unknown) => {
-    // No command accepts a name from a broken file, and it must not stop a restore that needs none.
-    if (error instanceof CommandFailure) return new Map();
-    throw error;
   });
 }
 

@@ -64,7 +64,9 @@ export function neitherFileNorKey({ key, isPrefix }: ChosenKeys): CommandFailure
     ExitCode.Io,
     `${shownText(key)} is no file or directory, and ${which}`,
     {
-      hint: 'with --prefix after it, it stands for all keys that begin with it',
+      hint: isPrefix
+        ? undefined
+        : 'with --prefix after it, it stands for all keys that begin with it',
     },
   );
 }

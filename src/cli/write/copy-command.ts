@@ -1,5 +1,5 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
-import { boolFlag } from '../../base/flags/declaration.js';
+import { boolFlag, type Flags } from '../../base/flags/declaration.js';
 import { shownKey } from '../../base/shown-key.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
 import { type CopyOptions, planCopy } from '../../tools/write/copy-keys.js';
@@ -51,11 +51,11 @@ interface CopyNames extends Pick<CopyOptions, 'from' | 'to' | 'isPrefix' | 'allo
  * Returns the old and the new name.
  * @throws CommandFailure, also if the new name is probably mistaken
  */
-export function copyNames(
+export async function copyNames(
   command: 'cp' | 'mv',
   input: ParsedArguments<typeof COPY_FLAGS>,
   terminal: Terminal,
-): CopyNames {
+): Promise<CopyNames> {
   const { flags, positionals, given } = input;
   const [from, second, surplus] = positionals;
   if (from === undefined || surplus !== undefined || !(second || flags.to || given.has('from'))) {
@@ -81,6 +81,10 @@ export function copyNames(
       throw refusal(`${shown(to)} could be a key or a cluster`, likely);
     }
   }
+  if (place === '' && !flags.force && (await isContextName(from, to, input, terminal))) {
+    const likely = `To write to that cluster:\n${line([from], `--to=context:${to}`)}`;
+    throw refusal(`${shown(to)} could be a key or a context`, likely);
+  }
   if (isPrefix && from !== '' && from.endsWith('/') !== to.endsWith('/')) {
     const doubt = `only one prefix ends with "/", so ${shown(`${from}x`)} would become ${shown(`${to}x`)}`;
     const folders = [from, to].map((name) => name.replace(/\/?$/, '/'));
@@ -91,6 +95,18 @@ export function copyNames(
   }
   const keys = { from: argumentBytes(from), to: argumentBytes(to) };
   return { ...keys, place, isPrefix, allowsObjects: flags.force };
+}
+
+/** Whether a path such as `/app/a` is to get the bare name of one of the user's contexts. */
+async function isContextName(
+  from: string,
+  to: string,
+  input: ParsedArguments<Flags>,
+  terminal: Terminal,
+): Promise<boolean> {
+  if (!from.includes('/') || to.includes('/')) return false;
+  const { usableContexts } = await import('../frame/connection/contexts-file.js');
+  return (await usableContexts(input, terminal)).has(to);
 }
 
 /** @throws CommandFailure, also if a key was not copied or renamed */

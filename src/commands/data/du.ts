@@ -1,5 +1,6 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
 import { shownText } from '../../base/shown-key.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
@@ -26,6 +27,7 @@ import { nothingSelected, requireKnownKinds } from '../../tools/decoding/selecti
 import { SelectionScan } from '../../tools/decoding/selection-scan.js';
 import { type DiskUsage, diskUsage } from '../../tools/files/keys/disk-usage.js';
 import { directoryUsage } from '../../tools/files/members/directory-usage.js';
+import { storedShortfalls } from '../../tools/replay/latest/member-state.js';
 import { type HeldState, heldState } from '../../tools/sources/open/held-state.js';
 import { type Source, withSource } from '../../tools/sources/open/open-source.js';
 import { ALL_KEYS } from '../../tools/sources/source.js';
@@ -98,9 +100,10 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
         : { name: names[0], state: chosenState(flags) };
     const source = sourceOptions({ terminal: this.terminal, flags, format, state });
     const scan = selection && new SelectionScan(selection, await decodeOptions(flags));
+    let shortfalls: readonly Shortfall[] = [];
     const measure = async (opened: Source): Promise<DiskUsage> => {
-      // What is only in a WAL takes no space in the database.
       const path = await opened.path();
+      shortfalls = await storedShortfalls(nodeFs, path, opened.name);
       const measuring = this.reading('adding up', (onProgress) =>
         diskUsage(nodeFs, path, {
           prefix: latin1(key),
@@ -132,10 +135,11 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     const limit = most === 0 ? usage.prefixes.length : most;
     if (format === 'json') {
       for (const line of diskUsageJsonLines(usage, by, limit)) await this.write(line);
-      return;
+    } else {
+      await this.write(diskUsageTable(usage, by, limit, format));
+      await this.write(diskUsageSummary(usage));
     }
-    await this.write(diskUsageTable(usage, by, limit, format));
-    await this.write(diskUsageSummary(usage));
+    requireNoShortfall(shortfalls);
   }
 
   /** Sizes are those of one database. Of joined sources, it is the one with the chosen state. */

@@ -8,7 +8,7 @@ import { hasLog, isJoined, obstaclesOf } from '../sources/abilities.js';
 import type { OriginalChange } from '../sources/change-origins.js';
 import { reachBack, spanText } from '../sources/gaps.js';
 import type { Restore } from '../sources/lineage.js';
-import { recentStarts } from '../sources/recent-windows.js';
+import { recentStarts, uncompactedStart } from '../sources/recent-windows.js';
 import { restoresIn, timelineFlags } from '../sources/restores.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 import { boundsText } from '../sources/time/choose-revision.js';
@@ -139,7 +139,10 @@ async function chooseReading(source: KeySource, options: HistoryQuestionOptions)
       ? (await import('./history-period.js')).revisionsOf(period, source, { from: first, to })
       : { from: first, to, chronology: undefined };
   const endsByTime = period?.until !== undefined;
-  const starts = areEnough && !endsByTime ? await recentStarts(source, scope, { from, to }) : [];
+  const mayCut = areEnough !== undefined && !endsByTime;
+  const recent = mayCut ? await recentStarts(source, scope, { from, to }) : [];
+  const starts =
+    mayCut && recent.length === 0 ? await uncompactedStart(source, { from, to }) : recent;
   const earliest = starts.at(-1);
   if (areEnough === undefined || earliest === undefined)
     return readingOf(source, await spanFrom(from), options);

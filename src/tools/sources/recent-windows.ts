@@ -1,10 +1,12 @@
-import { isRunning, sourceAt } from './abilities.js';
+import { isJoined, isRunning, sourceAt } from './abilities.js';
 import { newestFirst } from './gaps.js';
 import type { KeySource, RevisionSpan, SourceRange } from './source.js';
 
 /** The first window has this many revisions, and each further one this many times the last. */
 const FIRST_WINDOW = 250;
 const GROWTH = 4;
+/** The changes of a window are held in memory, so {@link uncompactedStart} gives no longer one. */
+const MAX_OWN_REVISIONS = 4_000;
 
 /**
  * For a search that may end with the newest changes. If a running cluster would suffer from a read of
@@ -28,6 +30,21 @@ export async function recentStarts(
     starts.push(from);
   }
   return starts;
+}
+
+/**
+ * For a search that may end with the newest changes of a cluster that is joined with its backups.
+ * Returns the revision from which on the cluster itself has the history, if that is short. If the
+ * search ends there, it needs no backup, and their gaps do not concern it.
+ */
+export async function uncompactedStart(
+  source: KeySource,
+  span: { readonly from: number; readonly to: number | undefined },
+): Promise<number[]> {
+  if (!isJoined(source) || source.kind !== 'cluster') return [];
+  const { current, compacted } = await (await sourceAt(source, undefined)).revisions();
+  const length = Math.min(span.to ?? current, current) - compacted;
+  return span.from < compacted && length > 0 && length <= MAX_OWN_REVISIONS ? [compacted + 1] : [];
 }
 
 /**

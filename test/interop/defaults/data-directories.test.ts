@@ -63,6 +63,11 @@ describeReleases('a data directory whose last write is only in its WAL', ['main'
     }
   });
 
+  it('is measured by data du as it is stored, which says that it lacks the write', async () => {
+    const codeOf = async (path: string) => (await run('data', 'du', path)).exitCode;
+    expect([await codeOf(crashed), await codeOf(stopped), await codeOf(file)]).toEqual([7, 0, 0]);
+  });
+
   it('is only its database for etcdutl', async () => {
     const { stdout, exitCode } = await runLine('etcdutl', ['hashkv', crashed]);
     expect([exitCode, String(stdout).split(', ')[1]]).toEqual([0, '3']);

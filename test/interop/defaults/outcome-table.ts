@@ -32,6 +32,7 @@ export const OUTCOMES: readonly Outcome[] = [
     'auth status': '--from=NO_WAL',
     'backup restore': 'NO_WAL --data-dir=OUT',
     cp: '/app/ /copy/ --prefix --from=NO_WAL',
+    'data du': 'NO_WAL',
     diff: 'NO_WAL SNAPSHOT',
     exec: '--seed=NO_WAL true',
     get: '/app/color --from=NO_WAL',

@@ -152,6 +152,17 @@ describeReleases('a variable and a flag that both name the cluster', ['main', 4]
     expect([valueIn(one, '/a'), valueIn(twin, '/a')]).toEqual(['1', '']);
   });
 
+  it('is not the only slip with a context: mv refuses its name as a new key', async () => {
+    const { HOME } = await diverted();
+    const environment = { HOME, ETCDCTL_ENDPOINTS: production.endpoint };
+    production.ctl(['put', '/moved/a', '1']);
+    const { code, stderr } = await run('mv /moved/a staging', environment, []);
+    expect([code, valueIn(production, '/moved/a')], stderr).toEqual([128, '1']);
+    expect((await run('cp /moved/a other', environment)).code).toBe(0);
+    expect((await run(`${/etcdkit (.*)/.exec(stderr)?.[1]}`, environment)).code).toBe(0);
+    expect([valueIn(staging, '/moved/a'), valueIn(production, '/moved/a')]).toEqual(['1', '']);
+  });
+
   it('is not the case of a script that sets only variables, or of two contexts', async () => {
     const environment = await diverted();
     const argv = ['put', '/script', '1', ...PATIENT_FLAGS];

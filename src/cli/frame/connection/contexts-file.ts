@@ -76,6 +76,20 @@ interface CommandLine {
 }
 
 /**
+ * Returns the contexts that a word of a command line may have meant. No command accepts a name from
+ * a broken file, so that gives none, and does not stop a command that needs no context.
+ */
+export function usableContexts(
+  { flags, given }: { readonly flags: CommandLine['values']; readonly given: ReadonlySet<string> },
+  { environment }: Terminal,
+): Promise<ReadonlyMap<string, Context>> {
+  return new ContextsFile({ values: flags, given }, environment).all().catch((error: unknown) => {
+    if (error instanceof CommandFailure) return new Map();
+    throw error;
+  });
+}
+
+/**
  * All methods throw CommandFailure. Their messages never quote a setting's value, because it could
  * be a password.
  */

@@ -4,7 +4,6 @@
  * this file decides whether to show them, and words the advice. A suggested line is never run.
  */
 
-import { existsSync } from 'node:fs';
 import { errorMessage } from '../../../base/errors.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
@@ -125,11 +124,9 @@ function helpAdvice(error: UnknownCommandError | ParseError, { found }: FailedLi
 }
 
 /**
- * Returns advice for a line such as `etcdkit diff /app/`. `diff`, `grep` and some other commands
- * take that argument for a file unless `--prefix` is set, and fail because there is no such file.
- * The advice is the same line with `--prefix`. The commands do not fall back to a key by
- * themselves, because a script with a mistyped file name must fail. Returns an empty string in all
- * other cases.
+ * Returns advice for a line such as `etcdkit diff /app/` on a machine that has such a directory.
+ * `diff`, `grep` and some other commands take that argument for a source, and fail because it is
+ * none. The advice is the same line with `--prefix`. Returns an empty string in all other cases.
  */
 async function keyTakenAsFile(error: unknown, failed: FailedLine): Promise<string> {
   const { argv, found, commands } = failed;
@@ -140,7 +137,7 @@ async function keyTakenAsFile(error: unknown, failed: FailedLine): Promise<strin
   const argument = typed.words.at(-1);
   const isSource = !typed.flags.some(({ name }) => name === 'prefix' || name === 'from');
   if (!flags.prefix?.mayBeSwitch || !isSource || argument === undefined) return '';
-  if (existsSync(argument) || !isAboutFile(errorMessage(error), argument)) return '';
+  if (!isAboutFile(errorMessage(error), argument)) return '';
   const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
   const withPrefix = end < argv.length ? argv.toSpliced(end, 0, '--prefix') : [...argv, '--prefix'];
   const [correction] = await correctionsFor({ ...failed, argv: withPrefix });
@@ -150,7 +147,10 @@ async function keyTakenAsFile(error: unknown, failed: FailedLine): Promise<strin
 }
 
 function isAboutFile(message: string, argument: string): boolean {
-  return message.includes(argument) && /no such file|does not exist|not found/i.test(message);
+  return (
+    message.includes(argument) &&
+    /no such file|does not exist|not found|no database in/i.test(message)
+  );
 }
 
 function hasValue(line: string, value: string): boolean {

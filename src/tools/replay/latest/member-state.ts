@@ -69,6 +69,19 @@ export async function memberState(
   return { ...stored, path: latest.path ?? path, shortfalls };
 }
 
+/**
+ * For a caller that must read a database as it is stored, because it measures its pages. Returns a
+ * shortfall if the path is a data directory whose WAL has, or may have had, later changes.
+ */
+export async function storedShortfalls(fs: Fs, path: string, name: string): Promise<Shortfall[]> {
+  if (!(await isDirectory(fs, path))) return [];
+  const { lastingLagOf, lagText } = await import('../examination/database-lag.js');
+  const lag = await lastingLagOf(fs, path);
+  if (lag === undefined || (await lag.hasGoneOn?.())) return [];
+  const text = lagText(lag, { path, name, readsWal: false });
+  return [{ kind: 'stale-database', text, hint: await storedHint(fs, path, lag, name) }];
+}
+
 async function storedHint(fs: Fs, path: string, lag: Lag, name = path): Promise<string> {
   const isCopy = resolve(name) !== resolve(path);
   const file = isCopy ? 'in member/snap' : shellWord(await databasePath(fs, lag.dataDirectory));

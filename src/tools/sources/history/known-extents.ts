@@ -133,7 +133,8 @@ export class KnownExtents {
     const isJoinUsed = this.live !== undefined || this.#lastRead > this.#firstDoubtfulJoin;
     if (this.#readUnproven === undefined || !isJoinUsed) return [];
     const text = `cannot confirm that the later history continues from ${spanText(this.#readUnproven)}. No restore is known since then; if there was one, the result may include data that it discarded`;
-    const hint = 'the file of one backup, as the only --from, is read without that doubt';
+    const hint =
+      'with the store or one of its backups as the only --from, its states are read without that doubt';
     return [{ kind: 'unconfirmed', text, hint }];
   }
 
