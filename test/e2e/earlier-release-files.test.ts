@@ -138,7 +138,10 @@ function useRelease(name: string) {
 
   /** Returns the output. */
   async function expectSameFields(recorded: Output, endpoint?: string): Promise<string> {
-    const { argv, stdin, isStopped } = recorded;
+    const { stdin, isStopped } = recorded;
+    // These plans have keys in conflict. The changelog names the flag with which they go on.
+    const hasConflicts = /^(undelete|backup restore) .*--dry-run/.test(recorded.argv.join(' '));
+    const argv = hasConflicts ? [...recorded.argv, '--keep-existing'] : recorded.argv;
     const { stdout, stderr, exitCode } = await etcdkit(argv, endpoint, stdin, isStopped);
     // A command that prints one line may end by itself before the kill, here or when it was recorded.
     expect(recorded.isStopped ? [null, 0] : [recorded.exitCode], stderr).toContain(

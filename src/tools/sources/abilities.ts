@@ -120,8 +120,11 @@ export interface JoinedSource extends ExtensibleSource {
    * which matters only to a caller that has asked for compacted revisions.
    */
   obstacles(): Shortfall[];
-  /** Those of its shortfalls that doubt only whether one place continues the history of another. */
-  joinDoubts(): Shortfall[];
+  /**
+   * Those of its shortfalls that doubt only whether one place continues the history of another.
+   * @param span if given, there are none unless these revisions are among the doubted ones
+   */
+  joinDoubts(span?: RevisionSpan): Shortfall[];
   /** Returns the restores that the reads so far have passed, oldest first. */
   restores(): readonly Restore[];
   /** Opens the backups, and returns their timeline; undefined if none of them fit the history. */

@@ -23,7 +23,7 @@ import {
   isSecretOrConfigMap,
   type StoredObject,
 } from '../kubernetes/objects/stored-object.js';
-import { extendTo, partsIn } from '../sources/abilities.js';
+import { extendTo, isJoined, partsIn } from '../sources/abilities.js';
 import { lossesIn, requireStates, spanText } from '../sources/gaps.js';
 import { type KeySource, keyAt, type SourceRevisions } from '../sources/source.js';
 import { type JudgeOptions, KeyJudge, type KeySides } from './judge-key.js';
@@ -104,10 +104,16 @@ export async function planRevert(options: RevertOptions): Promise<RevertPlan> {
     revision,
     touched: touched.keys,
     routineCount: touched.routineCount,
-    shortfalls: gapShortfalls(options, revisions),
+    shortfalls: [...gapShortfalls(options, revisions), ...unprovenChanges(options)],
     objects: await comparison.planObjects(),
     steps: () => comparison.steps('plain keys'),
   };
+}
+
+/** A change that a restore may have discarded is not known to be one that the cluster has made. */
+function unprovenChanges({ source, runs }: RevertOptions): Shortfall[] {
+  if (!isJoined(source)) return [];
+  return runs.flatMap(({ first, last }) => source.joinDoubts({ from: first, to: last }));
 }
 
 /**

@@ -41,7 +41,8 @@ export const FLAG_REMEDIES: Remedies = {
  * - A database that may be out of date. `requireLastChanges` has refused it, unless the user has
  *   named a revision that it has.
  * - That nothing proves a backup to be continued by the later history. That is usual after a
- *   compaction, and the keys are those of the backup all the same.
+ *   compaction, and the keys are those of the backup all the same. `planRevert` has the doubt if
+ *   the changes to take back are themselves unproven.
  */
 export async function sourceShortfalls(source: KeySource): Promise<Shortfall[]> {
   const { shortfalls } = await Completeness.of(source);

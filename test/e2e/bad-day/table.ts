@@ -210,7 +210,7 @@ export const TABLE: readonly Row[] = [
   cluster('delete-moved', '--yes -w=json', { follower: 'promoted', changes: '/app/' }),
   cluster('wait', '/app/10 --timeout=20s'),
   cluster('auth can-i', 'alice read /app/10'),
-  cluster('wal replay', 'IN/data --to=LINK --speed=max -w=json', {
+  cluster('wal replay', 'IN/data --to=LINK --speed=max --yes -w=json', {
     changes: '/',
     result: json(({ sent, refused }) => [sent, refused]),
   }),

@@ -346,7 +346,7 @@ it.each([
   'kit snapshot save /dev/stdout | kit snapshot status -',
   'kit snapshot save /dev/fd/3 3>&1 >/dev/null | gzip | kit snapshot status /dev/stdin',
   'mkfifo pipe; kit snapshot save pipe >/dev/null & kit snapshot status pipe; wait $!; test -p pipe',
-  'kit backup run --to=- | kit backup restore - --data-dir=data >/dev/null; kit snapshot status data/member/snap/db',
+  'kit backup run --to=- | kit backup restore - --bump-revision=0 --data-dir=data >/dev/null; kit snapshot status data/member/snap/db',
 ])('a snapshot goes through pipes: %s', async (script) => {
   const kit = `kit() { "$0" "${binaryPath('etcdkit')}" --endpoints=${shared.endpoint} ${PATIENT_FLAGS.join(' ')} "$@"; }`;
   const cwd = await mkdtemp(join(temporary.path, 'pipes-'));

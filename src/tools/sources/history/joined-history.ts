@@ -100,8 +100,8 @@ export class JoinedHistory implements JoinedSource {
     return this.#lacksSomething ? [...found, ...obstacles] : found;
   }
 
-  joinDoubts(): Shortfall[] {
-    return this.#known.doubts;
+  joinDoubts(span?: RevisionSpan): Shortfall[] {
+    return span === undefined || this.#known.isUnproven(span) ? this.#known.doubts : [];
   }
 
   obstacles(): Shortfall[] {

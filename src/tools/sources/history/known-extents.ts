@@ -138,6 +138,11 @@ export class KnownExtents {
     return [{ kind: 'unconfirmed', text, hint }];
   }
 
+  /** Whether a restore may have discarded some of these revisions. */
+  isUnproven(span: RevisionSpan): boolean {
+    return this.#unproven.some(({ from, to }) => from <= span.to && span.from <= to);
+  }
+
   get sources(): KeySource[] {
     return [...new Set(this.all.map(({ source }) => source))];
   }
