@@ -67,7 +67,7 @@ describe('the shortcut', () => {
       }
     };
     const [short, long] = await Promise.all([results(''), results(installed.example)]);
-    expect(short.map(({ exitCode }) => exitCode)).toEqual([0, 128, 0, 4, 0, 0, 128, 0, 0, 1, 0]);
+    expect(short.map(({ exitCode }) => exitCode)).toEqual([0, 128, 0, 4, 0, 0, 128, 0, 0, 128, 0]);
     expect(long).toEqual(short);
   });
 

@@ -118,9 +118,7 @@ describe('advice', () => {
       stderr: expect.stringContaining('instead'),
     });
     for (const file of [snapshot, manifest]) await rm(file);
-    expect(await followAdvice((await restore(store)).stderr, /(--rev=\d+) restores/, store)).toBe(
-      3,
-    );
+    expect(await followAdvice((await restore(store)).stderr, /(--rev=\d+) gives/, store)).toBe(3);
     expect((await runCommand(BackupVerify, [store])).exitCode).toBe(1);
   });
 });
