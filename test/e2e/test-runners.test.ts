@@ -118,6 +118,6 @@ it('the examples of etcdkit/tools have no type errors, and print what their comm
     { cwd },
   );
   expect(names.stdout).toBe(
-    'ToolError applyRestore diff history makeBackup openSource planRestore readLog verifyBackup',
+    'ShortfallError ToolError applyRestore diff history makeBackup openSource planRestore readLog verifyBackup',
   );
 });

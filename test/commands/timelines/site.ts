@@ -48,8 +48,7 @@ const COMMANDS = {
   undelete: Undelete,
 };
 
-const GAP_OR_DOUBT =
-  /are in no backup|cannot confirm that the later/;
+const GAP_OR_DOUBT = /are in no backup|cannot confirm that the later/;
 
 export interface ListedAction {
   readonly command?: string;

@@ -88,9 +88,11 @@ it.each(Object.entries(FORMS).map((form, at) => [...form, at] as const))(
       [Salvage, ['--to', to], 'exact'] as const,
     ]) {
       const { stdout, stderr, exitCode } = await piped(command, ...words, named);
+      // `data du` measures the database, which lacks the last write.
+      const code = command === DataDu ? 7 : 0;
       expect
         .soft([exitCode, stdout + stderr], command.name)
-        .toEqual([0, expect.stringContaining(shown)]);
+        .toEqual([code, expect.stringContaining(shown)]);
       expect.soft(stdout + stderr, command.name).not.toContain(temporary);
     }
     expect((await keysIn(to)).get('/a')).toBe('last-words');

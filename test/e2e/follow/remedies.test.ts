@@ -23,7 +23,7 @@ import {
   untilError,
 } from './scene.js';
 
-it('backs up a standby whose source is gone, and says what the backup may lack', async () => {
+it('backs up a standby whose source is gone, and calls the backup doubtful', async () => {
   const source = await startOurs(['--initial-cluster-token=source']);
   await source.client.put('/k', '1');
   const standby = await startFollower(source.endpoint);
@@ -31,10 +31,11 @@ it('backs up a standby whose source is gone, and says what the backup may lack',
   const to = await tempDir();
   const backup = await run('backup run', [`--endpoints=${standby.endpoint}`, `--to=${to}`]);
   expect(backup).toMatchObject({
-    exitCode: 0,
-    stderr: expect.stringContaining("the backup may lack the source's latest writes"),
+    exitCode: 1,
+    stderr: expect.stringContaining('the standby could not catch up with its source'),
   });
-  expect(await output('history', '/k', `--from=${to}`)).toContain('revision 2: created');
+  const { name } = JSON.parse(await output('backup list', to, '-w=json'));
+  expect(await output('get', '/k', `--from=${to}/${name}`)).toBe('/k\n1\n');
 });
 
 it('recovers the space of a full standby, and leaves the history of the source', async () => {

@@ -437,9 +437,14 @@ describe.skipIf(!hasKubernetes || !hasRealEtcd)('on a real control plane', () =>
     const { line, data } = await changedMap('copy');
     await output(kit(SnapshotSave, `${directory}/copy.db`));
     await output(
-      runCommand(SnapshotRestore, [`${directory}/copy.db`, `--data-dir=${directory}/copy`], {
-        program: 'etcdkit',
-      }),
+      // Without a bump, the copy has the same history.
+      runCommand(
+        SnapshotRestore,
+        [`${directory}/copy.db`, `--data-dir=${directory}/copy`, '--bump-revision=0'],
+        {
+          program: 'etcdkit',
+        },
+      ),
     );
     const copy = await startEtcd({ storage: { directory: `${directory}/copy` } });
     cleanup.add(() => copy.stop());
