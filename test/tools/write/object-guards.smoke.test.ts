@@ -149,7 +149,10 @@ it('revert sees what has changed in a gap after the chosen revisions, and after 
   await play('c=3 d x=1');
   await compact();
   await play('e=3');
-  const { stderr } = await run(`revert --rev=8..12 --keep-existing -y --settle=0 --from=${file}`);
+  const line = `revert --rev=8..12 --keep-existing -y --settle=0 --from=${file}`;
+  // Nothing that is left proves that the cluster has made these changes of the snapshot.
+  expect([(await run(line)).exitCode, await maps()]).toEqual([7, 'c=3 e=3 f=2 x=1']);
+  const { stderr } = await run(`${line} --allow-incomplete`);
   expect(stderr).toMatch(
     /c" .* by revision 13 .*\n.*d" .* by revision 15;.*\n.*e" .* at revision 16 /,
   );
