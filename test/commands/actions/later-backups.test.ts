@@ -64,7 +64,8 @@ describe.each(HISTORIES)('a deletion that is known %s', (history) => {
   ])('is taken back by undelete %s, also a second time', async (words, deleted) => {
     const { undelete, missing } = await lose(deleted, history);
     // Keys may have changed inside a gap, and further ones may have lived only there.
-    const isInDoubt = history === 'only as a gap' && words.startsWith('/');
+    // Stored changes end before the later backups, and nothing proves that no restore lay between.
+    const isInDoubt = history !== 'in the latest backup' && words.startsWith('/');
     if (isInDoubt) {
       await output(undelete(words), 7);
       expect(await missing()).toHaveLength(deleted.length);

@@ -117,7 +117,10 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
     const whole = /(\S+) can be reverted as a whole/.exec((await revert(`${bad}`)).stderr)?.[1];
     const { stdout, stderr, exitCode } = await revert(whole);
     expect([exitCode, stdout + stderr]).toEqual([7, expect.stringContaining('changed again by')]);
-    await output(revert(whole, ' --keep-existing'));
+    // The cluster has compacted its history, so nothing proves that it continues the backups.
+    await output(revert(whole, ' --keep-existing'), 7);
+    expect(await value(PRICES)).toContain('bad');
+    await output(revert(whole, ' --keep-existing --allow-incomplete'));
     expect(await value(PRICES)).toContain('good');
     expect(await value('/registry/configmaps/shop/hours')).toContain('later');
   });

@@ -423,7 +423,13 @@ async function checkWrites(life: Life, run: Run): Promise<void> {
     const line = isRevert
       ? `revert --rev=${start + 1}..${end} --overwrite --yes`
       : `undelete / -w=json --keep-existing --rev=${start} ${endpoints.replace('endpoints', 'from')}`;
-    const { stdout, stderr, exitCode } = await run(`${line} ${fromWords(names)} ${endpoints}`);
+    const write = (flag = '') => run(`${line}${flag} ${fromWords(names)} ${endpoints}`);
+    let result = await write();
+    if (isRevert && result.exitCode === 7 && result.stderr.includes('cannot confirm that')) {
+      expect(await life.present(), line).toEqual(before);
+      result = await write(' --allow-incomplete');
+    }
+    const { stdout, stderr, exitCode } = result;
     if (!model.known.includes(start) || (isRevert && !model.known.includes(end))) {
       expect([exitCode, stderr]).toEqual([1, expect.stringMatching(LACKS)]);
     } else {

@@ -181,6 +181,7 @@ it('stored changes have times, also after the cluster has compacted them', async
   expect(records.map(({ key }) => key)).toEqual(['late', 'late']);
   expect(widthOf(records[0], writes[0] as Truth)).toBeLessThan(Infinity);
   await cluster.compact();
-  await output(run(`undelete late --since=${since} --from=${backups}`));
+  // The deletion follows the time so closely that the bounds of its own time may include it.
+  await output(run(`undelete late --since=${since} --from=${backups} --allow-incomplete`));
   expect(await output(run('get late'))).toBe('late\nvalue\n');
 });

@@ -269,8 +269,14 @@ class Story {
   async #checkUndo(justPrinted: readonly ListedAction[]): Promise<void> {
     const [command, own] = this.#pick([...this.#undos]);
     const isInherited = own.every((step) => this.#steps.some((each) => isSameStep(each, step)));
-    const result = await this.#site.run(`${command.replace('--merge', '--overwrite')} --yes`);
+    const line = `${command.replace('--merge', '--overwrite')} --yes`;
     const expected = { ...this.#now.keys };
+    let result = await this.#site.run(line);
+    // Across a join without proof, nothing is written until the flag that the message names.
+    if (result.exitCode === 7 && result.stderr.includes('cannot confirm that')) {
+      expect(await this.#site.keys(), command).toEqual(expected);
+      result = await this.#site.run(`${line} --allow-incomplete`);
+    }
     // An older command may conflict with later writes, and a compaction hides the change before it.
     const isRequired =
       justPrinted.some((action) => action.command === command) &&
