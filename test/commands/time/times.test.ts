@@ -1,5 +1,6 @@
 import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startCluster, startEtcd } from '../../../src/testing.js';
 import { tempDir } from '../../support/temp-dir.js';
@@ -172,6 +173,8 @@ it('stored changes have times, also after the cluster has compacted them', async
     await stored(await cluster.put('early', ''));
     since = await mark();
     writes.push(await timed(async () => stored(await cluster.put('late', 'value'))));
+    // A deletion within the uncertainty of the time would be refused.
+    await sleep(1500);
     await stored((await cluster.del('late')).header?.revision ?? 0);
   });
   const run = commandsFor(cluster.endpoints.replace('--endpoints=', ''));
@@ -181,7 +184,6 @@ it('stored changes have times, also after the cluster has compacted them', async
   expect(records.map(({ key }) => key)).toEqual(['late', 'late']);
   expect(widthOf(records[0], writes[0] as Truth)).toBeLessThan(Infinity);
   await cluster.compact();
-  // The deletion follows the time so closely that the bounds of its own time may include it.
-  await output(run(`undelete late --since=${since} --from=${backups} --allow-incomplete`));
+  await output(run(`undelete late --since=${since} --from=${backups}`));
   expect(await output(run('get late'))).toBe('late\nvalue\n');
 });
