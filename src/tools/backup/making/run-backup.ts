@@ -10,6 +10,7 @@ import type { BackupStore } from '../../stores/store.js';
 import { laterNames } from '../backup-order.js';
 import { writeManifest } from '../catalog.js';
 import { OwnKeys } from '../encryption/key-ids.js';
+import type { Protection } from '../encryption/plain-backups.js';
 import { keyKindOf, type Manifest } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
 import { placedManifest } from '../timelines/continuity.js';
@@ -23,7 +24,7 @@ import { type StoreSnapshotOptions, storeSnapshot } from './store-snapshot.js';
  * comes before and after.
  */
 
-export interface RunBackupOptions extends StoreSnapshotOptions {
+export interface RunBackupOptions extends StoreSnapshotOptions, Protection {
   readonly clock: Clock;
   readonly tags?: readonly string[] | undefined;
   /** See `BackupJob.leftBackup`. */
