@@ -61,13 +61,11 @@ export interface BulkWriteOptions {
    * granted the lease, so that the keys can be written with it.
    */
   readonly supplyLease?: ((id: bigint) => Promise<boolean>) | undefined;
-  /** Whether to only determine the results, without writing anything. Default: false. */
-  readonly isDryRun?: boolean | undefined;
   /**
-   * Whether a dry run only reads the keys, and compares them here. That adds nothing to the server's
-   * log, but does not find out which values are too large. Default: false.
+   * Whether to only read the keys, and compare them here. No value is sent, so this does not find
+   * out which values are too large. Default: false.
    */
-  readonly onlyReads?: boolean | undefined;
+  readonly isDryRun?: boolean | undefined;
   /** Returns the options of a call that starts now. */
   readonly callOptions?: (() => CallOptions) | undefined;
 }
@@ -142,7 +140,8 @@ class BulkWriter {
   ): Promise<WriteOutcome<Write>[]> {
     const tooLarge: WriteOutcome<Write>[] = [{ write, result: 'too-large', revision: 0 }];
     if (exceededLimit(refusal) === 'operations') this.#nests = false;
-    else if (this.#options.isDryRun) return tooLarge;
+    // A dry run has sent only the key, so it is the key or the server's answer that is too large.
+    else if (this.#options.isDryRun && write.key.length < USUAL_LIMITS.bytes) throw refusal;
     return this.write([write], false).catch((error: unknown) => {
       if (exceededLimit(error) !== 'bytes') throw error;
       return tooLarge;
@@ -150,7 +149,7 @@ class BulkWriter {
   }
 
   #sendAll(writes: readonly ConditionalWrite[], nests: boolean): Promise<Sent> {
-    if (this.#options.isDryRun && this.#options.onlyReads) return this.#compare(writes);
+    if (this.#options.isDryRun) return this.#compare(writes);
     const only = writes.length === 1 ? writes[0] : undefined;
     return only ? this.#sendOne(only, nests) : this.#send(writes);
   }
@@ -172,37 +171,30 @@ class BulkWriter {
   }
 
   async #sendOne(write: ConditionalWrite, nests: boolean): Promise<Sent> {
-    const { isDryRun = false } = this.#options;
-    // A nested dry run has the value only once, and so finds out whether it fits.
-    if (nests && (isDryRun || sizeOf(write) <= MAX_NESTED_BYTES)) return this.#send([write]);
-    if (nests) return this.#sendFlat(write, false);
-    const found = await this.#sendFlat(write, true);
-    return isDryRun || found.results[0]?.result !== 'written'
-      ? found
-      : this.#sendFlat(write, false);
+    if (nests && sizeOf(write) <= MAX_NESTED_BYTES) return this.#send([write]);
+    if (nests) return this.#sendFlat(write);
+    const found = await this.#compare([write]);
+    return found.results[0]?.result === 'written' ? this.#sendFlat(write) : found;
   }
 
   async #send(writes: readonly ConditionalWrite[]): Promise<Sent> {
-    const { isDryRun = false } = this.#options;
-    const success = writes.map((write) => operationOf(write, isDryRun));
-    const failure = isDryRun ? [] : quotaProbe(writes);
+    const [success, failure] = [writes.map(operationOf), quotaProbe(writes)];
     const { header, responses } = await this.#txn({ success, failure });
     return { results: responses.map(resultOf), revision: header?.revision ?? 0 };
   }
 
   /** Sends the value only once, with one operation in each branch, and compares it here. */
-  async #sendFlat(write: ConditionalWrite, isDryRun: boolean): Promise<Sent> {
-    const read = operation.range({ key: write.key });
+  async #sendFlat(write: ConditionalWrite): Promise<Sent> {
     const { header, succeeded, responses } = await this.#txn({
       compare: guardOf(write),
-      success: [isDryRun ? read : changeOf(write)],
-      failure: [read],
+      success: [changeOf(write)],
+      failure: [operation.range({ key: write.key })],
     });
     const response = responses[0]?.response;
     let isSame = response?.$case === 'responseDeleteRange' && response.value.deleted === 0;
     if (response?.$case === 'responseRange') isSame = hasContent(response.value.kvs[0], write);
     const result = isSame ? 'unchanged' : succeeded ? 'written' : 'newer';
-    return { results: [{ result, exists: existsIn(responses) }], revision: header?.revision ?? 0 };
+    return { results: [{ result }], revision: header?.revision ?? 0 };
   }
 
   /** Refusals are expected while the limits are learned, and the caller reports all others. */
@@ -265,13 +257,12 @@ function sizeOf({ key, content }: ConditionalWrite): number {
  * Returns a nested transaction that does nothing if the key already has the desired content.
  * Otherwise it runs a second nested transaction, which checks the guard and writes.
  */
-function operationOf(write: ConditionalWrite, isDryRun: boolean): RequestOp {
+function operationOf(write: ConditionalWrite): RequestOp {
   const { key, content } = write;
   const isUnchanged = content
     ? [compare(key, 'value', '=', content.value), compare(key, 'lease', '=', content.lease)]
     : [compare(key, 'version', '=', 0)];
-  const success = [isDryRun ? operation.range({ key, countOnly: true }) : changeOf(write)];
-  const guarded = operation.txn({ compare: guardOf(write), success });
+  const guarded = operation.txn({ compare: guardOf(write), success: [changeOf(write)] });
   return operation.txn({ compare: isUnchanged, failure: [guarded] });
 }
 
@@ -290,9 +281,5 @@ function resultOf({ response }: ResponseOp): OperationResult {
   if (response.value.succeeded) return { result: 'unchanged' };
   const inner = response.value.responses[0]?.response;
   if (inner?.$case !== 'responseTxn' || !inner.value.succeeded) return { result: 'newer' };
-  return { result: 'written', exists: existsIn(inner.value.responses) };
-}
-
-function existsIn([first]: readonly ResponseOp[]): boolean | undefined {
-  return first?.response?.$case === 'responseRange' ? first.response.value.count > 0 : undefined;
+  return { result: 'written' };
 }

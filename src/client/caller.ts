@@ -99,6 +99,16 @@ export class RpcCaller {
     this.inspector = options.inspector;
   }
 
+  /** The user as whom this client logs in with a password, if it does. */
+  get userName(): string | undefined {
+    return this.#options.credentials.login?.name;
+  }
+
+  /** Whether a guard keeps this client from writing. */
+  get isGuarded(): boolean {
+    return this.#options.guard !== undefined;
+  }
+
   /**
    * Makes a unary call and retries it if that is safe.
    * @throws EtcdError, RpcError for an error that the server returned; CallError for any other

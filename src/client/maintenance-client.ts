@@ -1,3 +1,4 @@
+import { isEtcdError } from '../protocol/proto/errors.js';
 import type {
   AlarmMember,
   AlarmRequest,
@@ -16,6 +17,9 @@ import { SERVICES } from '../protocol/proto/services.js';
 import type { CallOptions, RpcCaller } from './caller.js';
 
 const { maintenance } = SERVICES;
+
+/** An alarm among the errors of a status. etcd leaves out the id 0, and varies the spaces. */
+const ALARM_TEXT = /^(?:memberID:(\d+)\s+)?alarm:(NOSPACE|CORRUPT)\s*$/;
 
 /**
  * Calls of etcdserverpb.Maintenance. Status, hashes, snapshots and defragmentation apply to the
@@ -37,9 +41,29 @@ export class MaintenanceClient {
   }
 
   /** Lists all active alarms. */
-  alarmList(options?: CallOptions): Promise<AlarmResponse> {
+  async alarmList(options?: CallOptions): Promise<AlarmResponse> {
     const request = { action: AlarmRequest_AlarmAction.GET, alarm: AlarmType.NONE };
-    return this.alarm(request, options);
+    const unlogged = this.#caller.isGuarded ? await this.#alarmsInStatus(options) : undefined;
+    return unlogged ?? this.alarm(request, options);
+  }
+
+  /**
+   * Finds the alarms without the entry that etcd adds to its WAL for a list of them. Returns
+   * undefined if the user may not read the status, or if the member has no leader, and so may have
+   * missed an alarm.
+   */
+  async #alarmsInStatus(options?: CallOptions): Promise<AlarmResponse | undefined> {
+    const status = await this.status({ ...options, expected: 'any' }).catch((error: unknown) => {
+      if (isEtcdError(error, 'PermissionDenied') || isEtcdError(error, 'UserEmpty')) return;
+      throw error;
+    });
+    if (!status?.leader) return undefined;
+    const alarms = status.errors.flatMap((text): AlarmMember[] => {
+      const [, id = '0', name] = ALARM_TEXT.exec(text) ?? [];
+      const alarm = name === 'NOSPACE' ? AlarmType.NOSPACE : AlarmType.CORRUPT;
+      return name === undefined ? [] : [{ memberID: BigInt(id), alarm }];
+    });
+    return { header: status.header, alarms };
   }
 
   /** Disarms all active alarms. The response lists them and has no header, as in etcdctl. */

@@ -62,7 +62,7 @@ export default class Del extends ClientCommand<typeof FLAGS> {
       if (isDryRun) {
         const asJson = this.requireFormat('simple', 'json') === 'json';
         const { deletionPreview } = await import('../cli/write/deletion-preview.js');
-        this.terminal.out(await deletionPreview(request, context, asJson));
+        this.terminal.out(await deletionPreview(request, context, this.terminal, asJson));
         return;
       }
       const response = await this.#delete(request, context, flags['save-to']);

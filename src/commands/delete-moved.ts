@@ -8,8 +8,12 @@ import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { agrees } from '../cli/frame/terminal/prompt.js';
 import { standbySourceText } from '../cli/output/standby-text.js';
+import { tellUnchecked } from '../cli/write/unchecked.js';
 import { FOLLOW_METHODS } from '../protocol/proto/follow-methods.js';
 import { deleteMovedKeys, refuseConflict } from '../tools/cluster/moving/delete-moved.js';
+
+/** The members delete the keys with a login of their own, which this command does not know. */
+const AT_SOURCE = 'whether the source permits the members to delete the keys';
 
 /**
  * `delete-moved`, which only etcdkit has: the last step of moving keys to a new cluster. After
@@ -46,7 +50,11 @@ export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
         !input.flags['dry-run'] &&
         (input.flags.yes || (!asJson && (await agrees(terminal, 'Delete them there?'))));
       const deleted = isWanted ? await this.#deleteAll(call) : 0;
-      if (asJson) terminal.out(`${JSON.stringify({ keys, deleted })}\n`);
+      const unchecked = tellUnchecked(
+        input.flags['dry-run'] && keys > 0 ? [AT_SOURCE] : [],
+        terminal,
+      );
+      if (asJson) terminal.out(`${JSON.stringify({ keys, deleted, unchecked })}\n`);
       else if (isWanted) terminal.out(`Deleted ${counted(deleted, 'key')} at the source.\n`);
       if (isWanted || input.flags['dry-run'] || keys === 0) return;
       throw new CommandFailure(ExitCode.Error, 'nothing was changed', {

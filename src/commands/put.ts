@@ -45,11 +45,19 @@ $ put <key> -- -1`;
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const readInput = () => new LineReader(this.terminal.stdin).readRest();
     const request = await putRequest(input.positionals, input.flags, readInput);
-    await this.withClient('before-setup', async ({ client, printer, options }) => {
+    await this.withClient('before-setup', async (context) => {
+      const { client, printer, options } = context;
       if (!input.flags['dry-run'])
         return this.terminal.out(printer.put(await client.kv.put(request, options)));
-      const { count } = await client.kv.range({ key: request.key, countOnly: true }, options);
-      this.terminal.error(`Dry run: the key would be ${count > 0 ? 'replaced' : 'created'}\n`);
+      const { key, value, lease } = request;
+      const { count } = await client.kv.range({ key, countOnly: true }, options);
+      const { checkOneWrite } = await import('../cli/write/unchecked.js');
+      const write = { key, content: { value, lease } };
+      const unchecked = await checkOneWrite(write, context, this.terminal);
+      const change = count > 0 ? 'replaced' : 'created';
+      this.terminal.error(`Dry run: the key would be ${change}\n`);
+      if (printer.format === 'json')
+        this.terminal.out(`${JSON.stringify({ dry_run: true, change, unchecked })}\n`);
     });
   }
 }

@@ -56,7 +56,10 @@ describe('a read-only context', () => {
     const options = { callTimeoutMillis: PATIENCE_MILLIS, guard: new ReadOnlyGuard('prod') };
     const { kv } = clientOf(await server(), options);
     const read = operation.range({ key: 'k' });
-    await kv.txn({ success: [read], failure: [operation.txn({ success: [read] })] });
+    await kv.txn({ success: [read], failure: [read] });
+    // etcd would log this one, although it only reads.
+    const nested = { failure: [operation.txn({ success: [read] })] };
+    await expect(kv.txn(nested)).rejects.toThrow('is read-only');
     for (const write of [operation.put({ key: 'k' }), operation.deleteRange({ key: 'k' })]) {
       for (const request of [{ success: [read, write] }, { failure: [read, write] }]) {
         await expect(kv.txn(request)).rejects.toThrow('is read-only');

@@ -103,10 +103,7 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
   };
   let report = await showPlan(plan, run);
   let rehearsal: WriteReport | undefined = report;
-  // The requests of a dry run are a little longer than the real ones, so a value that is too large
-  // for the dry run may still be written.
-  const mayWrite = report.written + report.count('too-large') > 0;
-  if (!isDryRun && mayWrite && !report.wouldStop && request.asks) {
+  if (!isDryRun && report.written > 0 && !report.wouldStop && request.asks) {
     if (!isLeftOutTold) await tellLeftOut(selected, target);
     isLeftOutTold = true;
     await requireAgreement(target);

@@ -8,6 +8,7 @@ import type { KeyOutcome, WriteReport } from '../../tools/write/write-report.js'
 import { ProgressLine } from '../frame/terminal/progress-line.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { leaseId } from '../output/go-text.js';
+import { tellUnchecked } from './unchecked.js';
 import type { WriteTarget } from './write-target.js';
 
 /*
@@ -71,9 +72,10 @@ export interface Summary {
 export async function printReport(
   report: WriteReport,
   { lines, fields }: Summary,
-  { isJson, write }: WriteTarget,
+  { isJson, write, terminal }: WriteTarget,
 ): Promise<void> {
   const { undo, written } = report;
+  const unchecked = tellUnchecked([...report.unchecked], terminal);
   if (!isJson) {
     await write(lines.map((line) => (line ? `${line}\n` : '')).join(''));
     return;
@@ -88,6 +90,7 @@ export async function printReport(
       outcome: result,
       reason,
     })),
+    unchecked,
     undo,
   });
   const defined = members.flatMap(([name, value]) =>

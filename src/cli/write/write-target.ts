@@ -6,6 +6,7 @@ import type { ApiServer } from '../../tools/kubernetes/objects/api-server.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import type { ApplyOptions } from '../../tools/write/apply-plan.js';
+import { WriteCheck } from '../../tools/write/write-check.js';
 import type { Acceptance } from '../../tools/write/write-shortfalls.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
 import type { CommandLine } from '../frame/args/flag-set.js';
@@ -45,7 +46,9 @@ export const WRITE_FLAGS = {
 };
 
 /** The cluster that a command changes, and how the command reports. */
-export interface WriteTarget extends Pick<ApplyOptions, 'undoTimeline' | 'showsUndo'>, Acceptance {
+export interface WriteTarget
+  extends Pick<ApplyOptions, 'check' | 'undoTimeline' | 'showsUndo'>,
+    Acceptance {
   readonly client: Client;
   readonly cluster: KeySource;
   readonly callOptions: () => CallOptions;
@@ -122,6 +125,7 @@ export async function writeTarget(
         ? undefined
         : await (await import('./kubectl.js')).apiServerOf(kubeconfig, terminal),
     isDryRun,
+    check: isDryRun ? new WriteCheck(client, callOptions) : undefined,
     isConfirmed: flags.yes === true,
     overwrites: flags.overwrite === true,
     keepsExisting: flags['keep-existing'] === true,

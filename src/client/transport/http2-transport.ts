@@ -82,6 +82,10 @@ export class Http2Transport implements ClientTransport {
     return this.#hasClosed;
   }
 
+  get maxSendBytes(): number {
+    return this.#options.maxSendBytes;
+  }
+
   get endpointCount(): number {
     return this.#slots.length;
   }

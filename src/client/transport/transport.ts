@@ -47,6 +47,8 @@ export interface ClientTransport {
   readonly closed: boolean;
   /** Number of endpoints. */
   readonly endpointCount: number;
+  /** A larger request is refused before it is sent. */
+  readonly maxSendBytes: number;
   /**
    * Opens a call on the next ready connection. Waits if no connection is ready.
    * @throws CallError if the context ends first, the wait is too long or the transport is closed

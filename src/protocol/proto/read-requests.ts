@@ -42,6 +42,37 @@ export const IS_READ: ReadonlyMap<string, (request: Buffer) => boolean> = new Ma
   ],
 ]);
 
+/**
+ * Methods that etcd sends through Raft although they only read, so that each call stays in the WAL
+ * of every member. Their requests have nothing but the name of a user or a role; the member takes
+ * the password out of a login.
+ */
+export const LOGGED_READS: ReadonlySet<string> = new Set(
+  [
+    maintenance.alarm,
+    auth.authStatus,
+    auth.authenticate,
+    auth.userGet,
+    auth.userList,
+    auth.roleGet,
+    auth.roleList,
+  ].map(({ path }) => path),
+);
+
+/**
+ * Whether etcd answers a transaction without Raft. It logs the whole of any other one, with the
+ * values that it compares, even if that only nests reads, or has its put in the branch not taken.
+ */
+export function isUnlogged({ success = [], failure = [] }: Partial<TxnRequest>): boolean {
+  return [...success, ...failure].every(({ request }) => request?.$case === 'requestRange');
+}
+
+/** Whether a dry run may send a transaction: it is not logged, and has no value in it. */
+export function suitsDryRun(request: Partial<TxnRequest>): boolean {
+  const { compare = [] } = request;
+  return isUnlogged(request) && compare.every(({ targetUnion }) => targetUnion?.$case !== 'value');
+}
+
 /** Whether a transaction and its nested transactions only read. */
 function changesNothing({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].every(({ request }) =>

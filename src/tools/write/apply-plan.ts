@@ -4,6 +4,7 @@ import { prefixRange } from '../../base/key-range.js';
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Shortfall } from '../../base/shortfall.js';
+import { ToolError } from '../../base/tool-error.js';
 import { bulkWrite, type WriteOutcome } from '../../client/bulk-write.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
@@ -12,11 +13,13 @@ import { compare, operation } from '../../client/transactions.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { TxnRequest, TxnResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { suitsDryRun } from '../../protocol/proto/read-requests.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { ApiServer } from '../kubernetes/objects/api-server.js';
 import type { KeySource } from '../sources/source.js';
 import type { ObjectWrites } from './object-writes.js';
 import { Undo } from './undo.js';
+import type { CheckedWrite, WriteCheck } from './write-check.js';
 import {
   type KeyOutcome,
   type ObjectPlan,
@@ -102,6 +105,8 @@ export interface ApplyOptions extends OperationOptions, Decisions {
   readonly apiServer?: ApiServer | undefined;
   /** Whether to find the outcomes without changing anything. Default: false. */
   readonly isDryRun?: boolean | undefined;
+  /** Finds the writes of a dry run that `client` would be refused. A real run just tries them. */
+  readonly check?: WriteCheck | undefined;
   /** The report of a dry run that was just made of the same plan. It saves the rehearsal. */
   readonly rehearsal?: WriteReport | undefined;
   /** Replaces hints of {@link FLAG_REMEDIES}. */
@@ -179,6 +184,21 @@ async function stop(rehearsal: WriteReport, options: ApplyOptions): Promise<Writ
   return report;
 }
 
+/**
+ * Returns the client of a dry run. The connection itself cannot have the guard, because a rehearsal
+ * shares it with the real run.
+ */
+function readingOnly({ kv, lease }: ApplyOptions['client']): ApplyOptions['client'] {
+  const refuse = () => Promise.reject(new ToolError('failed', 'a dry run only reads'));
+  return {
+    kv: {
+      range: (request, options) => kv.range(request, options),
+      txn: (request, options) => (suitsDryRun(request) ? kv.txn(request, options) : refuse()),
+    },
+    lease: { timeToLive: (request, options) => lease.timeToLive(request, options), grant: refuse },
+  };
+}
+
 type Progress = (done: number, total: number) => void;
 
 interface JudgedWrite extends PlannedWrite {
@@ -203,7 +223,7 @@ export class Writer {
 
   constructor(plan: WritePlan, options: ApplyOptions, progress: Progress, report: WriteReport) {
     this.#plan = plan;
-    this.#options = options;
+    this.#options = report.isDryRun ? { ...options, client: readingOnly(options.client) } : options;
     this.#progress = progress;
     this.report = report;
     report.grantedLeases ??= plan.leaseSeconds && 0;
@@ -258,18 +278,39 @@ export class Writer {
       kv,
       lease,
       isDryRun,
-      onlyReads: this.isRehearsal,
       dropsLostLeases: this.#plan.dropsLostLeases,
       callOptions: () => this.#callOptions(),
       supplyLease: (id) => this.#grant(id),
     });
     for await (const outcomes of transactions) {
       if (!isDryRun) this.#noteWritten(outcomes, unchecked);
-      await this.record(outcomes.map(outcomeOf), reasons);
+      await this.record(
+        isDryRun ? await this.#foreseen(outcomes) : outcomes.map(outcomeOf),
+        reasons,
+      );
       this.#progress(this.report.written, 0);
       if (unchecked.size >= MAX_UNCHECKED_KEYS) await this.#readBack(unchecked, reasons);
     }
     await this.#readBack(unchecked, reasons);
+  }
+
+  /** Returns the outcomes of a dry run, with the refusals that a real run would get. */
+  async #foreseen(outcomes: readonly WriteOutcome<JudgedWrite>[]): Promise<KeyOutcome[]> {
+    const foreseen: KeyOutcome[] = [];
+    for (const each of outcomes) {
+      const refusal = each.result === 'written' ? await this.#refusalOf(each.write) : undefined;
+      foreseen.push(refusal ?? outcomeOf(each));
+    }
+    return foreseen;
+  }
+
+  async #refusalOf(write: CheckedWrite): Promise<KeyOutcome | undefined> {
+    const { check } = this.#options;
+    const result = await check?.refusalOf(write);
+    for (const question of check?.unchecked ?? []) this.report.unchecked.add(question);
+    if (result === undefined) return undefined;
+    const reason = result === 'too-large' ? 'is larger than this client may send' : undefined;
+    return { key: write.key, result, reason };
   }
 
   #noteWritten(
@@ -289,7 +330,12 @@ export class Writer {
     const { restoreShortfalls } = await import('../kubernetes/objects/restore-shortfalls.js');
     const { report } = this;
     await this.#options.beforeObjects?.({ source, plan }, report);
-    if (report.isDryRun) report.writtenObjects += plan.writes.size;
+    for (const { keyValue } of report.isDryRun ? plan.writes.keys() : []) {
+      const { key, value } = keyValue;
+      const refusal = await this.#refusalOf({ key, content: { value, lease: 0n } });
+      if (refusal === undefined) report.writtenObjects++;
+      else await this.record([refusal]);
+    }
     const result = report.isDryRun ? undefined : await this.#restore(plan);
     for (const { object, reason } of [...plan.refused, ...(result?.failed ?? [])])
       report.addNotWritten({ key: object.keyValue.key, result: 'refused', reason });

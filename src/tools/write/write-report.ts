@@ -23,6 +23,7 @@ export const REASONS = {
   refused: 'cannot be written safely',
   'no-lease': 'had a lease that has ended',
   'too-large': 'is too large for the server',
+  denied: 'may not be written by this user',
   object: 'is a Kubernetes object, which must be restored in dependency order',
   bitmap: 'stays as it is, because it records the addresses and ports that are in use now',
   'changed-again': 'was written, but another client has changed it again',
@@ -89,6 +90,8 @@ export class WriteReport {
   grantedLeases: number | undefined;
   /** The shortfalls that are not the outcome of one key: those of the source, and of objects. */
   readonly found: Shortfall[] = [];
+  /** The questions that a dry run has left open, each of which begins with "whether". */
+  readonly unchecked = new Set<string>();
   /** Whether the plan was not begun, because it had a shortfall that the user has to decide on. */
   isStopped = false;
   /** The command line that takes the writes back. */
@@ -193,6 +196,12 @@ function writeShortfalls(
     ['deleted-again'],
     'deleted again',
     'a client is still deleting keys, or their lease has ended; stop that, and repeat the command',
+  );
+  add(
+    'not-written',
+    ['denied'],
+    'not permitted to this user',
+    'a real run would fail when it comes to such a key',
   );
   add('not-written', ['refused', 'object'], 'not written');
   for (const each of report.found) {

@@ -15,6 +15,9 @@ export const WRITE_WARNINGS: Record<string, string[]> = {
     'more such actions: the same',
     'the search for actions has failed: what is written does not depend on it',
   ],
+  'cli/write/unchecked.ts': [
+    'a dry run cannot tell whether a write would be accepted: it writes nothing, its JSON has the question, and a real run that is refused fails',
+  ],
   'cli/write/undo-timeline.ts': [
     'the undo names no timeline: the write is done, and the undo shows its plan and asks',
   ],

@@ -48,6 +48,7 @@ export function simulatedCaller(options: SimulatedTransportOptions): RpcCaller {
 
 /** Opens calls on the members in turn. Messages of a call keep their order. */
 class SimulatedTransport implements ClientTransport {
+  readonly maxSendBytes = Infinity;
   closed = false;
   readonly #options: SimulatedTransportOptions;
   readonly #open = new Set<SimulatedCall>();

@@ -78,7 +78,11 @@ it('imports all keys that fit a smaller request limit, and names the flag for th
     runCommand(Import, [`--endpoints=${endpoint}`, '-', PATIENT_COMMAND, ...flags], {
       stdin,
     });
-  expect((await load('--dry-run')).stderr).toContain('! "n/1" is too large for the server\n');
+  // Only a write shows a limit that is lower than usual.
+  expect(await load('--dry-run')).toMatchObject({
+    stdout: '62 keys would be written\n',
+    exitCode: 0,
+  });
   const { stdout, stderr, exitCode } = await load();
   expect([stdout, exitCode]).toEqual(['61 keys written\n', 7]);
   expect(stderr).toMatch(

@@ -1,6 +1,7 @@
 import type { Flags } from '../../../base/flags/declaration.js';
 import { humanizeBytes } from '../../../base/go-format.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { requireNoShortfall } from '../../../base/shortfall.js';
 import {
   carryOut,
   type StepResult,
@@ -16,6 +17,7 @@ import {
   UnhealthyClusterError,
 } from '../../../tools/cluster/maintain/members.js';
 import type { Step } from '../../../tools/cluster/maintain/plan.js';
+import { WriteCheck } from '../../../tools/write/write-check.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { noArguments } from '../../frame/args/argument-count.js';
 import { SourceCommand } from '../../frame/bases/source-command.js';
@@ -23,6 +25,7 @@ import type { Session } from '../../frame/connection/session.js';
 import { abortedBySignals } from '../../frame/terminal/interruption.js';
 import { agrees } from '../../frame/terminal/prompt.js';
 import { WIPE_LINE } from '../../frame/terminal/status-line.js';
+import { tellUnchecked } from '../../write/unchecked.js';
 import {
   freedBytes,
   leftOutText,
@@ -78,8 +81,8 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
         callOptions,
         quotaOf,
       });
-      const full = await fullMembers(members, callOptions);
-      return { members, state: { ...(await readMembers(members, callOptions)), full } };
+      const state = await readMembers(members, callOptions);
+      return { members, state: { ...state, full: await fullMembers(members, callOptions) } };
     } catch (error) {
       if (!(error instanceof UnhealthyClusterError)) throw error;
       throw new CommandFailure(ExitCode.Error, error.message, {
@@ -106,12 +109,20 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
       if (failure !== undefined) throw failure;
       return;
     }
+    const voter = plan.members.find(({ isLearner }) => !isLearner);
+    const check = voter && new WriteCheck(voter.client, () => session.deadline());
+    const isDenied = isDryRun && steps.length > 0 && (await check?.deniesMaintenance());
+    const unchecked = tellUnchecked(check?.unchecked ?? [], this.terminal);
     const list = steps.map((step, at) => `  ${at + 1}. ${stepText(step)}\n`).join('');
     await this.write(
       asJson
-        ? `${JSON.stringify({ plan: asked })}\n`
+        ? `${JSON.stringify({ plan: asked, unchecked })}\n`
         : `${membersText(state)}${text}${list && `\nPlan:\n${list}`}${leftOutText(state, steps)}`,
     );
+    if (isDenied) {
+      const text = 'only a user with the role root may carry out this plan';
+      requireNoShortfall([{ kind: 'not-written', text }], 'the plan would fail');
+    }
     if (isDryRun || steps.length === 0) {
       if (unreachable !== undefined) throw new CommandFailure(ExitCode.Error, unreachable);
       return;

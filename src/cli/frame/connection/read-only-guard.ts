@@ -2,11 +2,21 @@ import { asBuffer } from '../../../base/bytes.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { CallGuard } from '../../../client/caller.js';
 import { CLIENTS_METHODS } from '../../../protocol/proto/clients-methods.js';
-import { IS_READ, READS } from '../../../protocol/proto/read-requests.js';
+import { TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { IS_READ, isUnlogged, READS } from '../../../protocol/proto/read-requests.js';
+import { SERVICES } from '../../../protocol/proto/services.js';
 import { TIMES_METHODS } from '../../../protocol/proto/times-methods.js';
 
 /** The calls that only an etcdkit server has, and that change nothing. */
 const OWN_READS = [CLIENTS_METHODS.list.path, TIMES_METHODS.list.path];
+
+/** Whether a call changes nothing, and leaves no key or value in the members' WAL. */
+export function isHarmlessRead(path: string, request: Uint8Array | undefined): boolean {
+  if (READS.has(path) || OWN_READS.includes(path)) return true;
+  if (request === undefined) return false;
+  if (path === SERVICES.kv.txn.path) return isUnlogged(TxnRequest.decode(asBuffer(request)));
+  return IS_READ.get(path)?.(asBuffer(request)) === true;
+}
 
 /**
  * Enforces a read-only context. The client asks this guard before each call, and the guard refuses
@@ -26,10 +36,7 @@ export class ReadOnlyGuard implements CallGuard {
   }
 
   check(path: string, request: Uint8Array | undefined): void {
-    if (READS.has(path) || OWN_READS.includes(path)) return;
-    // Some methods read or write depending on the request: a transaction, for example, may contain
-    // only reads. `IS_READ` has a test of the request for each of them.
-    if (request === undefined || !IS_READ.get(path)?.(asBuffer(request))) throw this.refusal();
+    if (!isHarmlessRead(path, request)) throw this.refusal();
   }
 
   refusal(): ToolError {
