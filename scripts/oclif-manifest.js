@@ -8,7 +8,7 @@ export async function createManifest(root) {
   const { Plugin } = await import('@oclif/core/config');
   const plugin = new Plugin({ root, ignoreManifest: true, errorOnManifestCreate: true });
   await plugin.load();
-  await addBooleanDefaults(plugin);
+  await completeFlags(plugin);
   const { manifest } = plugin;
   // In the order in which oclif has sorted them, so that each build writes the same text.
   const commands = Object.fromEntries(plugin.commands.map(({ id }) => [id, manifest.commands[id]]));
@@ -35,11 +35,12 @@ function withoutDefaults(name, value) {
   return value === false && ['hasDynamicHelp', 'multiple'].includes(name) ? undefined : value;
 }
 
-/** Adds the defaults of flags that are on by default, for help pages. oclif omits them. */
-async function addBooleanDefaults(plugin) {
+/** Adds what oclif omits: which flags are secret, and the defaults of those that are on by default. */
+async function completeFlags(plugin) {
   for (const [id, command] of Object.entries(plugin.manifest.commands)) {
     const { flags = {} } = await plugin.findCommand(id, { must: true });
     for (const [name, flag] of Object.entries(flags)) {
+      if (flag.secret !== undefined) command.flags[name].secret = flag.secret;
       if (flag.type === 'boolean' && flag.defaultText === 'true') {
         command.flags[name].default = flag.defaultText;
       }

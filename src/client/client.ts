@@ -21,11 +21,12 @@ import { MaintenanceClient } from './maintenance-client.js';
 import { type Environment, withProxies } from './proxy.js';
 import { type BytesInput, bytesOf, prefixRange } from './request-fields.js';
 import type { ClientTlsOptions, Connector } from './transport/connection-options.js';
+import { withSecretKey } from './transport/current-tls.js';
 import { type ConnectionChange, Http2Transport } from './transport/http2-transport.js';
 import { WatchClient } from './watch-client.js';
 
 /** Options of a client. Times are in milliseconds, sizes in bytes. */
-export interface ClientOptions extends CredentialOptions {
+export interface ClientOptions extends CredentialOptions<string> {
   /**
    * Each endpoint is `host:port` or a URL with the scheme `http`, `https`, `unix` or `unixs`. The
    * first endpoint decides whether all of them use TLS. A comma-separated string, as in
@@ -75,7 +76,9 @@ export interface ClientOptions extends CredentialOptions {
 }
 
 /** Options that only etcdkit's own commands set. They are not part of the package's interface. */
-export interface InternalClientOptions extends ClientOptions {
+export interface InternalClientOptions
+  extends Omit<ClientOptions, keyof CredentialOptions>,
+    CredentialOptions {
   /** Makes the connections. Default: etcdkit's own HTTP/2 code. */
   readonly connector?: Connector;
   readonly guard?: CallGuard | undefined;
@@ -139,7 +142,7 @@ export class Client {
       connector: options.connector,
       onConnectionChange: options.onConnectionChange,
       connectWaitMillis: options.connectWaitMillis,
-      tls: options.tls ?? {},
+      tls: withSecretKey(options.tls ?? {}),
       keepaliveMillis:
         options.keepaliveMillis === undefined
           ? undefined
@@ -320,7 +323,7 @@ export class Client {
   }
 }
 
-function checkOptions(options: ClientOptions): void {
+function checkOptions(options: InternalClientOptions): void {
   // JavaScript callers may have omitted `endpoints`.
   if (!options.endpoints?.length) throw new ClientConfigError('etcdclient: no available endpoints');
   const send = options.maxSendBytes ?? 0;

@@ -1,17 +1,18 @@
+import { Secret } from '../base/secret.js';
 import { type EtcdError, isEtcdError } from '../protocol/proto/errors.js';
 
 /** Requests a new token for the configured user. */
 export type TokenFetcher = () => Promise<string | undefined>;
 
-/** The client's identity. */
-export interface CredentialOptions {
+/** The client's identity. Programs give plain texts, and etcdkit's own code gives secrets. */
+export interface CredentialOptions<Text = string | Secret> {
   readonly user?: string;
-  readonly password?: string;
+  readonly password?: Text;
   /**
    * An existing token, for instance a JWT. It takes precedence over user and password and is never
    * refreshed.
    */
-  readonly token?: string;
+  readonly token?: Text;
 }
 
 /** Maximum age in milliseconds of a token that a new stream may use. */
@@ -28,7 +29,10 @@ export const MAX_REFUSALS = 10;
  * password.
  */
 export class Credentials {
-  readonly #options: CredentialOptions;
+  readonly #user: string | undefined;
+  readonly #password: Secret | undefined;
+  /** Whether the token was given, and so is never refreshed. */
+  readonly #isFixed: boolean;
   #current: string | undefined;
   #refreshing: Promise<void> | undefined;
   #hasLoggedIn = false;
@@ -38,9 +42,11 @@ export class Credentials {
    */
   #unusedSince: number | undefined;
 
-  constructor(options: CredentialOptions) {
-    this.#options = options;
-    this.#current = options.token === '' ? undefined : options.token;
+  constructor({ user, password, token }: CredentialOptions) {
+    this.#user = user;
+    this.#password = password instanceof Secret ? password : secretOf(password);
+    this.#current = (token instanceof Secret ? token.reveal() : token) || undefined;
+    this.#isFixed = this.#current !== undefined;
   }
 
   get token(): string | undefined {
@@ -49,9 +55,8 @@ export class Credentials {
 
   /** The user and password to log in with; undefined if the client does not log in. */
   get login(): { readonly name: string; readonly password: string } | undefined {
-    const { user, password } = this.#options;
-    if (this.#isFixed() || !user || !password) return undefined;
-    return { name: user, password };
+    if (this.#isFixed || !this.#user || !this.#password) return undefined;
+    return { name: this.#user, password: this.#password.reveal() };
   }
 
   /** Whether calls must wait for the first login. */
@@ -66,7 +71,7 @@ export class Credentials {
    * @param token the token that the call was sent with
    */
   mayPassAgain(error: unknown, token: string | undefined): error is EtcdError {
-    if (this.#isFixed()) return false;
+    if (this.#isFixed) return false;
     return (
       isEtcdError(error, 'InvalidAuthToken') ||
       isEtcdError(error, 'AuthOldRevision') ||
@@ -106,11 +111,6 @@ export class Credentials {
     return this.#refreshing;
   }
 
-  #isFixed(): boolean {
-    const { token } = this.#options;
-    return token !== undefined && token !== '';
-  }
-
   async #fetchToken(fetch: TokenFetcher, nowMillis: number): Promise<void> {
     try {
       this.#current = await fetch();
@@ -121,4 +121,8 @@ export class Credentials {
     this.#hasLoggedIn = true;
     this.#unusedSince = nowMillis;
   }
+}
+
+function secretOf(text: string | undefined): Secret | undefined {
+  return text ? new Secret(text) : undefined;
 }

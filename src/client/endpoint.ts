@@ -117,3 +117,10 @@ function parseAddress(address: string): TcpTarget | InvalidTarget {
 export function addressOf(endpoint: string): string {
   return endpoint.replace(/^\w+:\/\//, '').replace(/\/$/, '');
 }
+
+/** Whether an endpoint has the address of one of the others, with whatever scheme. */
+export function isAmong(endpoint: string, others: readonly string[]): boolean {
+  const placeOf = (text: string): string =>
+    addressOf(text.trim()).replace(/^localhost:/, '127.0.0.1:');
+  return others.some((other) => placeOf(other) === placeOf(endpoint));
+}

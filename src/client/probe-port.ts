@@ -5,7 +5,7 @@ import { TLSSocket } from 'node:tls';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { presentedCertificates } from '../protocol/tls/presented-certificates.js';
 import type { Endpoint } from './endpoint.js';
-import type { ClientTlsOptions } from './transport/connection-options.js';
+import type { HeldTls } from './transport/current-tls.js';
 import { dial, tunnelTo } from './transport/dial.js';
 
 /** The rest of a longer response is not read. A page of etcd's metrics has about 200 kB. */
@@ -35,7 +35,7 @@ export interface Probe {
 export async function probePort(
   endpoint: Endpoint,
   path: string,
-  identity: Pick<ClientTlsOptions, 'cert' | 'key'>,
+  identity: Pick<HeldTls, 'cert' | 'key' | 'secretKey'>,
   timeoutMillis: number,
   body?: string,
 ): Promise<Probe> {

@@ -69,7 +69,7 @@ async function clientUrlsOf(client: Client, options: CallOptions): Promise<strin
  * Returns the header with which a member answers the start of a watch. Unlike `Status`, that works
  * for every user, because a member also sends a header when it refuses the watch.
  */
-async function headerOf(client: Client, options: CallOptions): Promise<ResponseHeader> {
+export async function headerOf(client: Client, options: CallOptions): Promise<ResponseHeader> {
   let call: StreamCall<unknown> | undefined;
   try {
     return await new Promise<ResponseHeader>((resolve, reject) => {

@@ -11,7 +11,13 @@ import { parseTrustedCertificates } from '../protocol/tls/x509/trusted-certifica
 import type { ClientOptions } from './client.js';
 import { ClientConfigError } from './errors.js';
 import type { ClientTlsOptions } from './transport/connection-options.js';
-import { type CurrentTls, RENEW, type RenewableTls } from './transport/current-tls.js';
+import {
+  type CurrentTls,
+  type HeldTls,
+  RENEW,
+  type RenewableTls,
+  withSecretKey,
+} from './transport/current-tls.js';
 
 /** The settings that come from flags. An empty path names no file. */
 export interface TlsFlags extends Pick<ClientTlsOptions, 'insecureSkipVerify' | 'serverName'> {
@@ -73,7 +79,7 @@ export function withTlsFiles(options: ClientOptions): ClientOptions {
   } catch (error) {
     throw new ClientConfigError(`tls.cert and tls.key cannot be used: ${errorMessage(error)}`);
   }
-  const first = { ...tls, ...pair, ...(ca && { ca: ca.bytes }) };
+  const first = withSecretKey({ ...tls, ...pair, ...(ca && { ca: ca.bytes }) });
   return { ...options, tls: renewable(first, { ca, cert, key }) };
 }
 
@@ -100,10 +106,10 @@ function givenFile(name: string, given: string | Buffer | undefined): PemFile | 
   throw new ClientConfigError(`tls.${name} names a file that is not PEM: ${given}`);
 }
 
-function pairOf(cert: PemFile, key: PemFile, rule?: CertificateRule): ClientTlsOptions {
+function pairOf(cert: PemFile, key: PemFile, rule?: CertificateRule): HeldTls {
   const pair = loadKeyPair(textOf(cert), textOf(key));
   rule?.(pair.certificate);
-  return { cert: pair.certificate, key: pair.key };
+  return { cert: pair.certificate, secretKey: pair.key };
 }
 
 function authoritiesOf(file: PemFile): ClientTlsOptions {
@@ -117,7 +123,7 @@ function textOf({ bytes }: PemFile): Buffer {
 }
 
 /** Lets settings follow their files. The pair and the authorities each keep their last good state. */
-function renewable(first: ClientTlsOptions, files: PemFiles, rule?: CertificateRule): RenewableTls {
+function renewable(first: HeldTls, files: PemFiles, rule?: CertificateRule): RenewableTls {
   let { ca, cert, key } = files;
   let current = first;
   const renewPair = (): void => {

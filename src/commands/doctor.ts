@@ -100,7 +100,10 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
       (sessionInput, work) => this.withSession(work, sessionInput),
       async (connection) => {
         const { session } = connection;
-        const options = connectionOptions(connection, flags['metrics-urls'], terminal);
+        // Without a context, the certificates on the command line are meant for the arguments.
+        const isSecond = session.context !== undefined && targets.endpoints.length > 0;
+        const reaching = isSecond ? await session.atEndpoints(targets.endpoints) : session;
+        const options = connectionOptions(connection, flags['metrics-urls'], terminal, reaching);
         const endpoints = await endpointsOf(targets, session.endpoints, start, options.access);
         // Files alone may be of any cluster, whatever context the environment names.
         const usesContext = endpoints.length > 0 || flags.prometheus !== '';

@@ -1,4 +1,5 @@
-import type { Flags } from '../base/flags/declaration.js';
+import type { Flags, SecretValue } from '../base/flags/declaration.js';
+import { splitLogin } from '../base/flags/secret-flags.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { badArguments } from '../cli/exit.js';
@@ -72,7 +73,8 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     const atEnd = { terminal, format, flags: { ...flags, rev: asked.end.revision ?? 0 } };
     const { request, wanted } = await stateRequest(names, atEnd, reading);
     // In `wal grep`, the same flag selects. With a password, it is clearly meant as a login.
-    const namesUser = /^[^:]+$/.test(String(this.parsedArguments.flags.user));
+    const login = splitLogin(this.parsedArguments.flags.user as SecretValue);
+    const namesUser = login.user !== '' && login.password === undefined;
     if (
       namesUser &&
       this.parsedArguments.given.has('user') &&

@@ -80,7 +80,7 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
       const found = await findContests(source, search);
       const isLive = source.kind === 'cluster' && revision === undefined;
       const client = isLive
-        ? await session.client(request && [String(request.location)])
+        ? await (await session.at(String(request?.location ?? ''))).client()
         : undefined;
       const participants = await participantsOf(found.contests, async (ID) => {
         if (client === undefined) return { granted: await source.leaseSeconds(ID) };

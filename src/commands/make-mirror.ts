@@ -1,5 +1,5 @@
 import { argumentBytes } from '../base/argument-bytes.js';
-import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
+import { boolFlag, type FlagValues, secretFlag, valueFlag } from '../base/flags/declaration.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { checkTrackingFlags, isTracked, TRACKING_FLAGS } from '../cli/cluster/mirror-flags.js';
 import { type MirrorClients, runTrackedMirror } from '../cli/cluster/tracked-mirror.js';
@@ -26,8 +26,8 @@ const FLAGS = {
   'dest-insecure-transport': boolFlag('like --insecure-transport, for the destination', {
     defaultOn: true,
   }),
-  'dest-user': valueFlag('string', '', 'like --user, for the destination'),
-  'dest-password': valueFlag('string', '', 'like --password, for the destination'),
+  'dest-user': secretFlag('login', 'like --user, for the destination'),
+  'dest-password': secretFlag('all', 'like --password, for the destination'),
   ...TRACKING_FLAGS,
 };
 

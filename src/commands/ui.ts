@@ -180,9 +180,10 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     const takeBack = takeBackCommands(shown, kind, { flags, environment, timelineFlags });
     const examine = async (): Promise<Health> => {
       // The clients of one examination are closed after it.
-      const own = session.another();
+      const own = (await session.atEndpoints(endpoints)).another();
+      const connection = { session, flagNames: given, guesses: [] };
       const examination = await examineSource(opened, kind, {
-        ...connectionOptions({ session: own, flagNames: given, guesses: [] }, [], this.terminal),
+        ...connectionOptions(connection, [], this.terminal, own),
         endpoints,
         past,
         isPastNamed: past.logs !== undefined || flags.prometheus !== '',
@@ -249,7 +250,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       throw new CommandFailure(ExitCode.Error, callFailure(error).message, { hint });
     }
     if (!(error instanceof RpcError && isUnanswered(error))) throw error;
-    const client = await session.client(endpoints);
+    const client = await (await session.atEndpoints(endpoints)).client();
     await client.maintenance.status(session.deadline()).catch(() => Promise.reject(error));
     this.terminal.error(`Warning: the keys cannot be read now: ${callFailure(error).message}\n`);
   }

@@ -1,10 +1,10 @@
 import type { Logger } from '../base/logger.js';
-import { commandLine } from '../base/platform/process/command-line.js';
 import { ETCD_VERSION } from '../base/version.js';
 import type { LocalMember } from '../member/local-member.js';
 import { formatId } from '../member/membership/member.js';
 import type { VersionSource } from '../protocol/net/version-endpoint.js';
 import { AlarmType } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { commandLine } from './config/command-line.js';
 import type { ServerConfig } from './config/server-config.js';
 import { notCopied } from './follow/follow-errors.js';
 import type { HealthSource } from './http/health.js';

@@ -1,4 +1,5 @@
 import type { BooleanFlag, OptionFlag } from '@oclif/core/interfaces';
+import type { Secret } from '../secret.js';
 
 /** The Go names of the flag value types. Help pages show these names, except for boolean flags. */
 export type FlagKind = 'bool' | 'string' | 'int' | 'uint' | 'duration' | 'strings';
@@ -12,6 +13,9 @@ export interface FlagKindValues {
   duration: number;
   strings: string[];
 }
+
+/** The value of a flag that declares `secret`. It is empty if the flag is not set. */
+export type SecretValue = Secret | '';
 
 /** A type of values with its own syntax and error texts, such as a list of URLs. */
 export interface ValueType<Kind extends FlagKind = FlagKind> {
@@ -54,6 +58,11 @@ export interface FlagExtras<Field extends string = string> {
    */
   readonly ifRepeated?: 'refuse';
   /**
+   * What is secret in the value: `all` of it, or the password in a `login` of the form
+   * `NAME:PASSWORD`. {@link secretFlag} sets it, and `secret-flags.ts` masks by it.
+   */
+  readonly secret?: 'all' | 'login';
+  /**
    * Server only: the first etcd release with this flag, or several releases if the flag was
    * back-ported. etcdkit's own flags have none, and refuse an empty text.
    */
@@ -75,7 +84,7 @@ export interface FlagExtras<Field extends string = string> {
 export type Flag<Kind extends FlagKind = FlagKind, Field extends string = string> = OclifFlag &
   Pick<
     FlagExtras<Field>,
-    'mayBeEmpty' | 'mayBeSwitch' | 'ifRepeated' | 'since' | 'yaml' | 'field'
+    'mayBeEmpty' | 'mayBeSwitch' | 'ifRepeated' | 'secret' | 'since' | 'yaml' | 'field'
   > & {
     readonly kind: Kind;
     readonly defaultText: string;
@@ -86,13 +95,17 @@ export type Flag<Kind extends FlagKind = FlagKind, Field extends string = string
 // oclif's FlagInput accepts exactly this union.
 type OclifFlag = BooleanFlag<boolean> | OptionFlag<string>;
 
+export type SecretFlag = Flag<'string', never> & Required<Pick<FlagExtras, 'secret'>>;
+
 /** The flags of a command or of the server, keyed by long name. */
 export type Flags = Readonly<Record<string, Flag>>;
 export type NoFlags = Record<string, never>;
 
 /** The values of a set of flags after parsing. */
 export type FlagValues<Declared extends Flags> = {
-  readonly [Name in keyof Declared]: FlagKindValues[Declared[Name]['kind']];
+  readonly [Name in keyof Declared]: Declared[Name] extends SecretFlag
+    ? SecretValue
+    : FlagKindValues[Declared[Name]['kind']];
 };
 
 /** Help group of the flags that a parent command declares. */
@@ -139,6 +152,15 @@ export function valueFlag<Kind extends Exclude<FlagKind, 'bool'>, Field extends 
   return complete({ ...flag, valueType: type, options: type.values }, extras);
 }
 
+/** Declares a flag for a password, a token or a login. The parser wraps its value in a `Secret`. */
+export function secretFlag(
+  secret: SecretFlag['secret'],
+  description: string,
+  extras: FlagExtras<never> = {},
+): SecretFlag {
+  return valueFlag('string', '', description, { ...extras, secret }) as SecretFlag;
+}
+
 const keepInput = async (input: unknown): Promise<unknown> => input;
 
 /** Adds the optional properties to a new flag in place, to avoid copying each of the many flags. */
@@ -155,6 +177,7 @@ function complete<Kind extends FlagKind, Field extends string>(
     'mayBeEmpty',
     'mayBeSwitch',
     'ifRepeated',
+    'secret',
     'since',
     'yaml',
     'field',

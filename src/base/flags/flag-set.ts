@@ -1,5 +1,6 @@
 import { declaredName, type Flag, type Flags, type FlagValues } from './declaration.js';
 import { parseFlagValue } from './flag-values.js';
+import { isSameValue, secretValue } from './secret-flags.js';
 
 /** A flag as the user has named it. */
 export interface NamedFlag {
@@ -41,7 +42,9 @@ export function assignFlag(
   text: string,
 ): void {
   const earlier = values[name];
-  if (flag.valueType === undefined || flag.valueType.repeats) {
+  if (flag.secret !== undefined) {
+    values[name] = secretValue(text);
+  } else if (flag.valueType === undefined || flag.valueType.repeats) {
     const value = (flag.valueType?.read ?? parseFlagValue[flag.kind])(text);
     const append = Array.isArray(value) && Array.isArray(earlier) && given.has(name);
     values[name] = append ? [...earlier, ...value] : value;
@@ -93,7 +96,7 @@ export class FlagSet<Declared extends Flags> {
     const earlierValue = this.values[name];
     assignFlag(this.values, this.given, name, flag, text);
     const value = this.values[name];
-    const changesEarlierValue = earlier !== undefined && value !== earlierValue;
+    const changesEarlierValue = earlier !== undefined && !isSameValue(value, earlierValue);
     if (changesEarlierValue && earlier.spelling !== spelling && flag.kind !== 'strings') {
       throw new Error(`--${earlier.spelling} is the same flag, and is set to ${earlierValue}`);
     }

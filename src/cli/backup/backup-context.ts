@@ -33,7 +33,7 @@ export async function contextOf(
 }
 
 export function storesOf({ backups }: Context): readonly string[] {
-  return typeof backups === 'object' ? backups : [];
+  return Array.isArray(backups) ? backups : [];
 }
 
 /**

@@ -1,8 +1,10 @@
+import { repeatedWords } from '../../base/flags/secret-flags.js';
 import type { RestoreWords } from '../../base/recovery-target.js';
+import { GLOBAL_FLAGS } from '../frame/catalog/global-flags.js';
 import type { UnpackFlags } from '../sources/source-flags.js';
 
 /**
- * Returns the running restore as words, for advice that repeats it. Passwords are left out.
+ * Returns the running restore as words, for advice that repeats it. Secrets are left out.
  * @param name the command, such as `etcdkit backup restore`
  */
 export function restoreWords(
@@ -10,11 +12,7 @@ export function restoreWords(
   argv: readonly string[],
   flags: UnpackFlags,
 ): RestoreWords {
-  const words = argv.flatMap((word, at) => {
-    const isOf = (flag: string): boolean => argv[at - 1] === flag || word.split('=')[0] === flag;
-    if (isOf('--password')) return [];
-    return isOf('--user') ? word.replace(/:.*/s, '') : word;
-  });
+  const words = repeatedWords(argv, GLOBAL_FLAGS);
   return { command: [...name.split(' '), ...words], keyFlags: keyFlagsOf(flags) };
 }
 

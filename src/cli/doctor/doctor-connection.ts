@@ -84,11 +84,13 @@ export async function withDoctorConnection<Input extends CommandLine>(
 /**
  * Returns the options with which the examination, and the commands in its advice, reach members.
  * The backups are those that the session's context names.
+ * @param reaching the session for the examined addresses, if they are not the connection's own
  */
 export function connectionOptions(
   { session, flagNames, guesses }: DoctorConnection,
   metricsUrls: readonly string[],
   { environment }: Terminal,
+  reaching: Session = session,
 ): Pick<ExaminationOptions, 'connectionFlags' | 'access' | 'guesses' | 'backups'> {
   const backups = session.context?.backups;
   // Each command in the advice gets its own `--endpoints`, with the members that answer.
@@ -96,14 +98,14 @@ export function connectionOptions(
   return {
     connectionFlags: connectionFlags({ flags: session.values, given }),
     guesses,
-    backups: typeof backups === 'object' ? backups : [],
+    backups: Array.isArray(backups) ? backups : [],
     access: {
-      connect: (endpoint) => session.client([endpoint]),
+      connect: (endpoint) => reaching.client([endpoint]),
       callOptions: () => session.deadline(),
       // Other commands wait for a connection until their deadline, so the doctor must not give up
       // earlier on a server that they can use.
       connectMillis: Math.max(session.flags['dial-timeout'], session.flags['command-timeout']),
-      tls: session.tls,
+      tls: reaching.tls,
       hasLogin: session.flags.user !== '' || session.flags['auth-jwt-token'] !== '',
       metricsUrls,
       environment,

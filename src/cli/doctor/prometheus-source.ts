@@ -3,6 +3,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { unescape as percentDecoded } from 'node:querystring';
 import { isSystemError } from '../../base/platform/errno.js';
+import { Secret } from '../../base/secret.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { PrometheusAccess } from '../../tools/doctor/prometheus/api.js';
 import type { PrometheusSource } from '../../tools/doctor/prometheus/history.js';
@@ -77,8 +78,8 @@ function credentialOf(token: string | undefined, login: string | undefined): Cre
   if (token && !/^[!-~]+$/.test(token)) throw invalid('the token for Prometheus must be one word');
   if (login && !login.includes(':'))
     throw invalid('the login for Prometheus must be USER:PASSWORD');
-  if (token) return { token };
-  return login ? { login } : undefined;
+  if (token) return { token: new Secret(token) };
+  return login ? { login: new Secret(login) } : undefined;
 }
 
 /** Reads a file anew each time, since tokens are renewed while `ui` runs, but a pipe only once. */

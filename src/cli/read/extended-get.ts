@@ -64,7 +64,8 @@ export class ExtendedGet {
     const { key, rangeEnd, serializable } = this.#request;
     const scope = selection ? selectionScope(selection) : { key, rangeEnd };
     let connecting: Promise<Client> | undefined;
-    const client = () => (connecting ??= session.client(request && [String(request.location)]));
+    const connect = async () => (await session.at(String(request?.location ?? ''))).client();
+    const client = () => (connecting ??= connect());
     const server: RangeServer = {
       async header() {
         const probe = { key: scope.key, countOnly: true, serializable };

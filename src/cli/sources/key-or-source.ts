@@ -2,10 +2,11 @@
  * Decides whether an argument is a key, or a source: a file, a directory or an address. Any word is
  * a valid key, so a source that is taken for one would silently find nothing.
  */
+
 import { readdir, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { repeatedWords } from '../../base/flags/secret-flags.js';
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
-import { withoutPasswords } from '../../base/platform/process/command-line.js';
 import { shellWord } from '../../base/shell-word.js';
 import { shownText } from '../../base/shown-key.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
@@ -15,6 +16,7 @@ import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 import { type ChosenKeys, chosenKeys } from '../frame/args/grammar.js';
 import { meansPrefix } from '../frame/args/key-or-prefix.js';
+import { GLOBAL_FLAGS } from '../frame/catalog/global-flags.js';
 
 /** Matches what is meant as a source even if no file has that name. */
 const SOURCE_NAME = /\.(db|lmdb|wal|gz|zst|age|tar|tgz|zip|etcd)\/?$|^\.\.?\/|^context:|:\/\//;
@@ -117,7 +119,7 @@ function ambiguity(
   const word = positionals[at] ?? '';
   const others = argv.toSpliced(argv.lastIndexOf(word), 1).filter((each) => each !== '--');
   const lineWith = (...last: string[]): string =>
-    withoutPasswords(['etcdkit', name, ...others, ...last])
+    repeatedWords(['etcdkit', name, ...others, ...last], GLOBAL_FLAGS)
       .map(shellWord)
       .join(' ');
   const readings = [

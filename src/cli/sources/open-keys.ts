@@ -190,7 +190,7 @@ export async function connectedRequest(
     location: location ?? { name: session.endpoints.join(), client: await session.client() },
     past: location === undefined || isContext ? past : undefined,
     decoding: await decodeOptions(flags),
-    connect: (endpoint) => session.client([endpoint]),
+    connect: async (endpoint) => (await session.atEndpoints(endpoint.split(','))).client(),
     callOptions: () => session.deadline(),
   };
 }

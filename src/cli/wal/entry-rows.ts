@@ -66,7 +66,7 @@ export function entryLine(entry: ShownEntry, content: EntryContent): Line {
   if (content.kind !== 'request') return entryRow(entry, content) + marksText(entry);
   return (text) => {
     text.add(rowStart(entry, content));
-    addProtoText(text, withoutNewPassword(content.request));
+    addProtoText(text, content.request);
     text.add(marksText(entry));
   };
 }
@@ -79,7 +79,7 @@ function rowStart({ term, index }: EntryFields, { kind }: EntryContent): string 
 function contentText(content: EntryContent): string {
   switch (content.kind) {
     case 'request':
-      return protoText(withoutNewPassword(content.request));
+      return protoText(content.request);
     case 'v2':
       return storeRequestText(content.request);
     case 'conf':
@@ -87,19 +87,6 @@ function contentText(content: EntryContent): string {
     default:
       return '???';
   }
-}
-
-/**
- * Removes the password from a request that changes a password. The password of a new user stays
- * visible, as in etcd-dump-logs.
- */
-function withoutNewPassword(request: DecodedMessage): DecodedMessage {
-  const change = messageOf(request, 'auth_user_change_password');
-  if (change === undefined || bytesOf(change, 'password').length === 0) return request;
-  const shown = new Map(change.values).set('password', [Buffer.from('<value removed>')]);
-  const values = new Map(request.values);
-  values.set('auth_user_change_password', [{ ...change, values: shown }]);
-  return { ...request, values };
 }
 
 /** Formats a request to the store of etcd's old v2 API. */

@@ -6,18 +6,16 @@ import {
   type FieldValue,
   isZero,
 } from '../../protocol/proto/text/message-schema.js';
+import { REMOVED } from '../../tools/wal/decode-entry.js';
 import { JsonObject, jsonArray, jsonBytes } from '../output/go-json.js';
 
 /** Fields that hold keys, which are usually readable text. */
 const KEY_FIELDS: ReadonlySet<string> = new Set(['key', 'range_end']);
-/** Fields whose values are not printed. */
-const SECRET_FIELDS: ReadonlySet<string> = new Set(['password', 'hashedPassword', 'simple_token']);
-const REMOVED = '<value removed>';
 
 /**
  * Formats a message as JSON with the field names from the .proto files. Zero values are omitted,
  * enums are written by name, and bytes are written in base64, as in etcdctl. If a key is readable,
- * `key_text` has its text. Passwords, password hashes and tokens are removed.
+ * `key_text` has its text. The hashes of passwords are removed.
  */
 export function messageJson(message: DecodedMessage): string {
   const json = new JsonObject();
@@ -42,7 +40,7 @@ function addField(json: JsonObject, field: FieldSchema, values: readonly FieldVa
 
 function valueJson({ name, type }: FieldSchema, value: FieldValue): string {
   if (Buffer.isBuffer(value)) {
-    if (SECRET_FIELDS.has(name)) return goJson(REMOVED);
+    if (name === 'hashedPassword') return goJson(REMOVED);
     return type === 'bytes' ? jsonBytes(value) : goJson(value.toString());
   }
   if (typeof value === 'object') return messageJson(value);

@@ -17,7 +17,7 @@ import {
   RECORD_KINDS,
   type ScannedRecord,
 } from '../../storage/offline/scan-records.js';
-import { decodeEntryContent } from '../../tools/wal/decode-entry.js';
+import { concernsLogin, decodeEntryContent, REMOVED } from '../../tools/wal/decode-entry.js';
 import { JsonObject, jsonBytes } from '../output/go-json.js';
 import { entryJson } from './entry-rows.js';
 import { messageJson } from './message-json.js';
@@ -46,7 +46,7 @@ const FORMS: Readonly<Record<Exclude<RawKind, 'crc'>, Form>> = {
 
 /**
  * Formats a record like `etcd-dump-logs -raw`. Returns undefined for records below `startIndex` and
- * for records of unknown kind.
+ * for records of unknown kind. The data of an entry with a password or a token is left out.
  */
 export function rawLine(record: ScannedRecord, startIndex: bigint): string | undefined {
   const { type, crc, data } = record;
@@ -56,7 +56,10 @@ export function rawLine(record: ScannedRecord, startIndex: bigint): string | und
   const { label, schema, indexField } = FORMS[kind];
   const message = tryDecode(schema, data);
   if (message === undefined) return `${label}: ???`;
-  return isBelow(message, indexField, startIndex) ? undefined : `${label}: ${protoText(message)}`;
+  if (isBelow(message, indexField, startIndex)) return undefined;
+  if (kind === 'entry' && concernsLogin(decodeEntryContent(decodeEntry(data))))
+    message.values.set('Data', [Buffer.from(REMOVED)]);
+  return `${label}: ${protoText(message)}`;
 }
 
 /**

@@ -1,6 +1,6 @@
 import type { Flags } from '../../base/flags/declaration.js';
+import { repeatedValue } from '../../base/flags/secret-flags.js';
 import { shellWord } from '../../base/shell-word.js';
-import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import type { CommandLine } from '../frame/args/flag-set.js';
 import { GLOBAL_FLAGS } from '../frame/catalog/global-flags.js';
 import { connectionFlags } from './undo-command.js';
@@ -14,7 +14,7 @@ interface Reading {
 
 /**
  * Returns a command line for one reading of an ambiguous one, ready to paste. It repeats the user's
- * flags, except for passwords.
+ * flags, except for their secrets.
  */
 export function lineOfReading(
   command: string,
@@ -25,13 +25,13 @@ export function lineOfReading(
   const all: Flags = { ...GLOBAL_FLAGS, ...declared };
   const connection = connectionFlags(input);
   const isRepeated = (name: string): boolean =>
-    ![...without, 'password'].includes(name) &&
-    !connection.some((word) => word.startsWith(`--${name}=`));
+    !without.includes(name) && !connection.some((word) => word.startsWith(`--${name}=`));
   const own = [...input.given].filter(isRepeated).flatMap((name) =>
-    [input.flags[name]].flat().map((value) => {
+    [input.flags[name]].flat().flatMap((value) => {
       if (value === true) return `--${name}`;
-      const text = `${value}${all[name]?.kind === 'duration' ? 'ms' : ''}`;
-      return `--${name}=${withoutUrlSecrets(text)}`;
+      const text = repeatedValue(all[name] ?? {}, value);
+      if (text === undefined) return [];
+      return `--${name}=${text}${all[name]?.kind === 'duration' ? 'ms' : ''}`;
     }),
   );
   const flags = [...added, ...own, ...connection];

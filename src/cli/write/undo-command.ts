@@ -75,11 +75,8 @@ function commandLine(
  * Extracts the connection flags from a command line, so that another command can reach the same
  * cluster.
  */
-export function connectionFlags({ flags, given }: CommandLine): string[] {
-  // `--user` may have the form NAME:PASSWORD, and the password must not be printed.
-  const user = String(flags.user).replace(/:.*/s, '');
-  const names = [...Object.keys(CONTEXT_FLAGS), ...CONNECTION_FLAGS];
-  return givenFlags({ flags: { ...flags, user }, given }, names);
+export function connectionFlags(input: CommandLine): string[] {
+  return givenFlags(input, [...Object.keys(CONTEXT_FLAGS), ...CONNECTION_FLAGS]);
 }
 
 /** Like {@link connectionFlags}, with the flags that say how the cluster's objects are read. */

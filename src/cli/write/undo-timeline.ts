@@ -13,7 +13,7 @@ export async function undoTimeline(
   terminal: Terminal,
 ): Promise<string[]> {
   const { backups, identity = [], 'passphrase-file': passphrase } = session.context ?? {};
-  if (typeof backups !== 'object' || backups.length === 0) return [];
+  if (!Array.isArray(backups) || backups.length === 0) return [];
   const { presentTimeline } = await import('../../tools/write/present-timeline.js');
   try {
     const timeline = await presentTimeline({

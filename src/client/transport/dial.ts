@@ -9,7 +9,7 @@ import {
 import { ciphersForGoKeys } from '../../protocol/tls/tls-ciphers.js';
 import type { Endpoint } from '../endpoint.js';
 import type { ClientTlsOptions } from './connection-options.js';
-import { currentTls } from './current-tls.js';
+import { pemOf } from './current-tls.js';
 
 /**
  * Time limit of a connection attempt, until the server's SETTINGS frame arrives. This is grpc's
@@ -56,7 +56,7 @@ export function dial(
   if (address === undefined) throw new Error(`cannot dial ${endpoint.text}`);
   if (!endpoint.secure) return tunnel ?? connectTcp({ ...address, noDelay: true });
   const host = target.kind === 'tcp' ? target.host : 'localhost';
-  const { ca, cert, key } = currentTls(tls);
+  const { ca, cert, key } = pemOf(tls);
   const socket = nodeTls().connect({
     ...(tunnel === undefined ? address : { socket: tunnel }),
     ALPNProtocols: [...protocols],

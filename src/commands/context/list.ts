@@ -1,6 +1,7 @@
 import type { Flags } from '../../base/flags/declaration.js';
 import { plainJson, plainObject } from '../../base/plain-value.js';
 import { shownText } from '../../base/shown-key.js';
+import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import { noArguments } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { BaseCommand } from '../../cli/frame/bases/base-command.js';
@@ -44,7 +45,12 @@ function cellsOf([name, context]: readonly [string, Context]): string[] {
   const cluster =
     address === 'endpoints' ? `${context[address]}` : `--${address}=${context[address]}`;
   const access = context[READ_ONLY] ? 'read-only' : 'read-write';
-  return [name, access, shownText(String(context.user ?? '-')), shownText(cluster)];
+  return [
+    name,
+    access,
+    shownText(String(context.user ?? '-')),
+    shownText(withoutUrlSecrets(cluster)),
+  ];
 }
 
 /** Returns a context as a line of JSON, which says only whether there is a password. */
@@ -53,5 +59,5 @@ function recordOf([name, { password, ...settings }]: readonly [string, Context])
   const members = Object.entries(all).map(
     ([key, value]) => [key.replaceAll('-', '_'), value] as const,
   );
-  return `${plainJson(plainObject(members))}\n`;
+  return `${withoutUrlSecrets(plainJson(plainObject(members)))}\n`;
 }

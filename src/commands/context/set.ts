@@ -51,7 +51,7 @@ const FLAGS = {
 export default class ContextSet extends BaseCommand<typeof FLAGS> {
   static override summary = 'Adds a context, or changes its settings';
   static override description =
-    'Stores the given flags for endpoints, certificates and user in a file that only you can read. With --backups or --data-dir, commands can also read and revert changes from before the last compaction. Other settings of the context stay; an empty value removes one. A password is stored only if it is given. "--context NAME" makes a command use the context, and "context:NAME" stands for it where a command takes a second endpoint. Flags and ETCDCTL_* variables override "--context". There is no current context, so no script uses one by accident.';
+    'Stores the given flags for endpoints, certificates and user in a file that only you can read. With --backups or --data-dir, commands can also read and revert changes from before the last compaction. Other settings of the context stay; an empty value removes one. A password is stored only if it is given. "--context NAME" makes a command use the context, and "context:NAME" stands for it where a command takes a second endpoint. Flags and ETCDCTL_* variables override "--context", but its login goes only to its own cluster, and it takes none from variables. There is no current context, so no script uses one by accident.';
   static override knownAs = [
     'config set-context|set-cluster',
     'context add',

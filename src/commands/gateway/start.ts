@@ -1,4 +1,5 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { maskedWords } from '../../base/flags/secret-flags.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ProxyCommand } from '../../cli/frame/bases/proxy-command.js';
 
@@ -42,7 +43,10 @@ export default class GatewayStart extends ProxyCommand<typeof FLAGS> {
 
   protected override async execute({ flags }: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { startGateway } = await import('../../server/proxy/gateway.js');
-    const argv = [this.invocation.program, ...process.argv.slice(2)];
+    const argv = [
+      this.invocation.program,
+      ...maskedWords(process.argv.slice(2), this.declaredFlags()),
+    ];
     await this.serve((host) => startGateway(flags, argv, host));
   }
 }

@@ -1,4 +1,10 @@
-import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import {
+  boolFlag,
+  type FlagValues,
+  type SecretValue,
+  secretFlag,
+} from '../../base/flags/declaration.js';
+import { revealValue, secretValue } from '../../base/flags/secret-flags.js';
 import { newPassword } from '../../cli/etcdctl/auth/new-password.js';
 import { badArguments } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
@@ -12,11 +18,11 @@ const FLAGS = {
   interactive: boolFlag('prompt for the password; with =false, read it from standard input', {
     defaultOn: true,
   }),
-  'new-user-password': valueFlag('string', '', 'password of the new user, instead of a prompt'),
+  'new-user-password': secretFlag('all', 'password of the new user, instead of a prompt'),
   'no-password': boolFlag('the user has no password and authenticates with a client certificate'),
 };
 
-type NewUser = Pick<AuthUserAddRequest, 'name' | 'password' | 'options'>;
+type NewUser = Pick<AuthUserAddRequest, 'name' | 'options'> & { readonly password: SecretValue };
 
 /**
  * `user add` (etcd: etcdctl/ctlv3/command/user_command.go). As in etcdctl, `--command-timeout` does
@@ -44,7 +50,8 @@ export default class UserAdd extends ClientCommand<typeof FLAGS> {
     );
     const user = await this.#newUser(argument, flags);
     await this.withClient('none', async ({ client, printer }) => {
-      this.terminal.out(printer.userAdd(user.name, await client.auth.userAdd(user)));
+      const request = { ...user, password: revealValue(user.password) };
+      this.terminal.out(printer.userAdd(user.name, await client.auth.userAdd(request)));
     });
   }
 
@@ -60,7 +67,7 @@ export default class UserAdd extends ClientCommand<typeof FLAGS> {
     const colon = argument.indexOf(':');
     if (colon === 0) throw badArguments('empty user name is not allowed');
     if (colon > 0) {
-      const password = argument.slice(colon + 1);
+      const password = secretValue(argument.slice(colon + 1));
       return { name: argument.slice(0, colon), password, options };
     }
     const password = await newPassword(this.terminal, argument, flags.interactive);

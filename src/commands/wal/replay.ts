@@ -82,7 +82,7 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
       );
       display.stop();
       await this.withSession(async (session) => {
-        const client = await session.client(flags.to.split(','));
+        const client = await (await session.atEndpoints(flags.to.split(','))).client();
         const { header } = await client.maintenance.status(session.deadline());
         if (header?.clusterId === outline.identity.clusterId) {
           throw new CommandFailure(

@@ -1,3 +1,5 @@
+import type { Secret } from '../../base/secret.js';
+
 /** Settings for finding the members of the cluster through DNS SRV records. */
 export interface DnsDiscovery {
   readonly kind: 'dns';
@@ -28,7 +30,7 @@ export interface ServiceDiscovery {
   readonly keyFile: string;
   readonly caFile: string;
   readonly user: string;
-  readonly password: string;
+  readonly password: Secret | string;
 }
 
 export type ClusterDiscovery = DnsDiscovery | ServiceDiscovery;

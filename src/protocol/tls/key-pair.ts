@@ -1,4 +1,5 @@
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { Secret } from '../../base/secret.js';
 import { type Certificate, parseCertificate } from './x509/certificate.js';
 import { type PemBlock, pemBlocks, pemText } from './x509/pem.js';
 import { type KeyKind, keyObjectOf } from './x509/public-key.js';
@@ -26,7 +27,7 @@ export function parseCertificates(bytes: Buffer): X509Certificate[] {
  */
 export interface UsableKeyPair {
   readonly certificate: string;
-  readonly key: string;
+  readonly key: Secret;
 }
 
 /**
@@ -43,7 +44,7 @@ export function loadKeyPair(certificatePem: Buffer, keyPem: Buffer): UsableKeyPa
   checkMatch(leaf, key);
   return {
     certificate: chain.map(({ bytes }) => pemText('CERTIFICATE', bytes)).join(''),
-    key: key.export({ type: 'pkcs8', format: 'pem' }).toString(),
+    key: new Secret(key.export({ type: 'pkcs8', format: 'pem' }).toString()),
   };
 }
 

@@ -1,4 +1,4 @@
-import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { boolFlag, secretFlag, valueFlag } from '../../base/flags/declaration.js';
 import { INT64, oneOf, someOf, UINT32, UINT64, UNIQUE_LIST, URLS } from './value-types.js';
 
 const DISCOVERY = 'discovery-config.client';
@@ -234,11 +234,11 @@ export const CLUSTERING = {
     since: '3.6',
     yaml: `${DISCOVERY}.secure.cacert`,
   }),
-  'discovery-user': valueFlag('string', '', 'User name at the discovery service.', {
+  'discovery-user': secretFlag('login', 'User name at the discovery service.', {
     since: '3.6',
     yaml: `${DISCOVERY}.auth.username`,
   }),
-  'discovery-password': valueFlag('string', '', 'Password of the discovery user.', {
+  'discovery-password': secretFlag('all', 'Password of the discovery user.', {
     since: '3.6',
     yaml: `${DISCOVERY}.auth.password`,
   }),

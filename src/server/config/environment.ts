@@ -1,12 +1,15 @@
 import { errorMessage } from '../../base/errors.js';
 import type { Flag } from '../../base/flags/declaration.js';
+import { maskedValue, maskedVariable } from '../../base/flags/secret-flags.js';
 import { quoteGo } from '../../base/go-format.js';
-import { withoutPassword } from '../../base/platform/process/command-line.js';
 import type { DeferredLog } from './deferred-log.js';
 import { tolerateRetired } from './retired-flags.js';
 import { refusesEmpty, type Settings } from './settings.js';
 
 const PREFIX = 'ETCD_';
+const BACKUP_PREFIX = 'ETCD_BACKUP_';
+/** Kubernetes gives such variables to every pod, for a Service with a name like `etcd-backup`. */
+const SERVICE_LINK = /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_\w+)?)?)$/;
 
 /** etcd needs this variable on some architectures. Here it has no effect. */
 const ARCHITECTURE_VARIABLE = 'ETCD_UNSUPPORTED_ARCH';
@@ -30,6 +33,29 @@ export class EnvironmentConflict extends Error {
 /** Converts `data-dir` to `ETCD_DATA_DIR`. */
 export function environmentName(flag: string): string {
   return PREFIX + flag.toUpperCase().replaceAll('-', '_');
+}
+
+/**
+ * A misspelt setting of backups would go unnoticed until one is needed, or leave them unencrypted.
+ * @throws Error if a variable looks like such a setting and is none
+ */
+export function refuseUnknownBackupVariables(
+  settings: Settings,
+  environment: Readonly<Record<string, string | undefined>>,
+): void {
+  const isOfBackups = (variable: string): boolean => variable.startsWith(BACKUP_PREFIX);
+  const known = Object.keys(settings.declared).map(environmentName).filter(isOfBackups);
+  const unknown = Object.keys(environment).filter(
+    (variable) =>
+      isOfBackups(variable) &&
+      environment[variable] !== undefined &&
+      !known.includes(variable) &&
+      !SERVICE_LINK.test(variable),
+  );
+  if (unknown.length === 0) return;
+  throw new Error(
+    `unknown setting of backups: ${unknown.join(', ')}; unset it, or use one of ${known.join(', ')}`,
+  );
 }
 
 /**
@@ -62,13 +88,13 @@ export function applyEnvironment(
       message: 'recognized and used environment variable',
       fields: {
         'variable-name': variable,
-        'variable-value': withoutPassword(name, value),
+        'variable-value': maskedValue(flag, value),
       },
     });
     try {
       settings.set({ name, spelling: name, flag }, value);
     } catch (error) {
-      const text = `invalid value ${quoteGo(value)} for ${variable}: ${errorMessage(error)}`;
+      const text = `invalid value ${quoteGo(maskedValue(flag, value))} for ${variable}: ${errorMessage(error)}`;
       tolerateRetired(name, new Error(text), logs);
     }
   }
@@ -79,9 +105,7 @@ export function applyEnvironment(
     logs.push({
       level: 'warn',
       message: 'unrecognized environment variable',
-      fields: {
-        'environment-variable': `${variable}=${withoutPassword(variable, value)}`,
-      },
+      fields: { 'environment-variable': maskedVariable(variable, value) },
     });
   }
 }

@@ -1,17 +1,24 @@
 import { isDeepStrictEqual } from 'node:util';
 import { errorMessage, isError } from '../../base/errors.js';
 import type { Flag } from '../../base/flags/declaration.js';
+import { isSameValue } from '../../base/flags/secret-flags.js';
 import { GoFlagError, GoHelpRequested } from '../../base/go-flags.js';
 import { quoteGo } from '../../base/go-format.js';
 import { defaultHost } from '../../base/platform/network/default-host.js';
-import { withoutPasswords } from '../../base/platform/process/command-line.js';
+import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import { ETCD_VERSION } from '../../base/version.js';
 import { joinHostPort, splitHostPort } from '../../protocol/net/address.js';
 import { parseUrlList } from '../../protocol/net/urls.js';
+import { commandLine } from './command-line.js';
 import { applyConfigFile, ConfigFileFatal } from './config-file.js';
 import { ConfigFileError } from './config-file-error.js';
 import type { DeferredLog } from './deferred-log.js';
-import { applyEnvironment, EnvironmentConflict, environmentName } from './environment.js';
+import {
+  applyEnvironment,
+  EnvironmentConflict,
+  environmentName,
+  refuseUnknownBackupVariables,
+} from './environment.js';
 import { translateRetiredFlags } from './retired-flags.js';
 import { buildServerConfig, type ServerConfig } from './server-config.js';
 import { type FlagName, Settings } from './settings.js';
@@ -103,6 +110,7 @@ function readFlags(
 ): Settings {
   const path = flags.get('config-file') || environment.ETCD_CONFIG_FILE || '';
   const fromFile = path !== '';
+  refuseUnknownBackupVariables(flags, environment);
   const settings = fromFile ? new Settings() : flags;
   if (fromFile) {
     applyConfigFile(settings, readConfigFile(readFile, path), logs);
@@ -172,13 +180,14 @@ function warnDeprecated(settings: Settings, logs: DeferredLog[]): void {
 const RUNNING = 'Running: ';
 
 function running(argv: readonly string[]): DeferredLog {
-  return { level: 'info', message: RUNNING, fields: { args: ['etcd', ...withoutPasswords(argv)] } };
+  return { level: 'info', message: RUNNING, fields: { args: ['etcd', ...commandLine(argv)] } };
 }
 
 /** Returns etcd's output and exit code for an error. */
 function explain(error: unknown, argv: readonly string[], logs: DeferredLog[]): ParsedServerConfig {
   if (error instanceof GoHelpRequested) return exit(0, logs, { stdout: flagHelp(), stderr: USAGE });
-  if (error instanceof GoFlagError) return exit(2, logs, { stderr: `${error.message}\n${USAGE}` });
+  if (error instanceof GoFlagError)
+    return exit(2, logs, { stderr: `${withoutUrlSecrets(error.message)}\n${USAGE}` });
   if (error instanceof ConfigFileFatal) return exit(1, logs, { stderr: `${error.message}\n` });
   if (error instanceof EnvironmentConflict) {
     logs.push({
@@ -188,7 +197,7 @@ function explain(error: unknown, argv: readonly string[], logs: DeferredLog[]): 
     });
     return exit(1, logs);
   }
-  const reason = errorMessage(error);
+  const reason = withoutUrlSecrets(errorMessage(error));
   if (!logs.some(({ message }) => message === RUNNING)) logs.push(running(argv));
   logs.push({
     level: 'warn',
@@ -242,7 +251,7 @@ function versionText(build: BuildInfo): string {
  */
 function checkBesideFile(
   file: Settings,
-  commandLine: Settings,
+  typed: Settings,
   environment: Readonly<Record<string, string | undefined>>,
   logs: DeferredLog[],
 ): void {
@@ -252,8 +261,9 @@ function checkBesideFile(
   for (const [name, flag] of Object.entries<Flag>(file.declared)) {
     if (NOT_SETTINGS.has(name)) continue;
     const list = DECISIVE.has(name) ? decisive : ignored;
-    const differs = ({ values }: Settings) => !isDeepStrictEqual(values[name], file.values[name]);
-    if (commandLine.given.has(name) && differs(commandLine)) list.push(`--${name}`);
+    const differs = ({ values }: Settings) =>
+      !(flag.secret ? isSameValue : isDeepStrictEqual)(values[name], file.values[name]);
+    if (typed.given.has(name) && differs(typed)) list.push(`--${name}`);
     const text = environment[environmentName(name)] ?? '';
     if (text === '') continue;
     try {

@@ -1,4 +1,5 @@
 import { errorMessage } from '../../base/errors.js';
+import { splitLogin } from '../../base/flags/secret-flags.js';
 import { formatGoDuration, parseGoDuration, quoteGo } from '../../base/go-format.js';
 import type { LogLevel } from '../../base/logger.js';
 import type { ClusterDiscovery } from '../../member/bootstrap/cluster-discovery.js';
@@ -446,7 +447,7 @@ function discovery(settings: Settings): ClusterDiscovery | undefined {
     certFile: settings.get('discovery-cert'),
     keyFile: settings.get('discovery-key'),
     caFile: settings.get('discovery-cacert'),
-    user: settings.get('discovery-user'),
+    user: splitLogin(settings.get('discovery-user'), settings.get('discovery-password')).user,
     password: settings.get('discovery-password'),
   };
 }

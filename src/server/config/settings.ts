@@ -1,4 +1,4 @@
-import type { Flag, FlagKindValues } from '../../base/flags/declaration.js';
+import type { Flag, FlagKindValues, SecretFlag } from '../../base/flags/declaration.js';
 import type { NamedFlag } from '../../base/flags/flag-set.js';
 import { GoFlagSet } from '../../base/flags/go-flag-set.js';
 import type { MemberUrl } from '../../protocol/net/address.js';
@@ -6,9 +6,15 @@ import { parseUrlList } from '../../protocol/net/urls.js';
 import { SERVER_FLAGS, type ServerFlags } from './flag-table.js';
 import { RETIRED_FLAGS } from './retired-flags.js';
 
-/** The names of the server's flags of a kind. */
+/** The names of the server's flags of a kind. A secret flag is of no kind. */
 export type FlagName<Kind = unknown> = {
-  [Name in keyof ServerFlags]: ServerFlags[Name]['kind'] extends Kind ? Name : never;
+  [Name in keyof ServerFlags]: ServerFlags[Name] extends SecretFlag
+    ? unknown extends Kind
+      ? Name
+      : never
+    : ServerFlags[Name]['kind'] extends Kind
+      ? Name
+      : never;
 }[keyof ServerFlags];
 
 type FieldValues = Omit<FlagKindValues, 'uint'> & { readonly uint: number };

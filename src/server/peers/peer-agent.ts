@@ -181,7 +181,7 @@ export class PeerAgents {
       // An IP address is not allowed as a server name (RFC 6066, section 3).
       ...(net.isIP(host) === 0 ? { servername: host } : {}),
       cert: pair?.certificate,
-      key: pair?.key,
+      key: pair?.key.reveal(),
       ca: trusted?.pem ?? [],
       ciphers: ciphersForGoKeys(this.#ciphers),
       secureOptions: UNCOMPRESSED_CERTIFICATES,

@@ -1,7 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import { commandLine } from '../../base/platform/process/command-line.js';
 import {
   type HeapNode,
   Profiler,
@@ -10,6 +9,7 @@ import {
 } from '../../base/platform/process/profiler.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { reply, replyError, replyText } from '../../protocol/net/responses.js';
+import { commandLine } from '../config/command-line.js';
 import { functionNames } from './function-names.js';
 import { encodePprof, type Profile } from './pprof-format.js';
 import { fromCpuProfile, fromHeapProfile, type NameFunction } from './v8-profiles.js';

@@ -50,14 +50,45 @@ export type EntryContent =
   /** A change of several members at once. etcd never proposes one. */
   | { readonly kind: 'conf2' };
 
-/** Decodes the data of an entry. Returns `unknown` if the data has no known format. */
+/** What stands in place of a password or a token, as in etcd-dump-logs. */
+export const REMOVED = '<value removed>';
+
+/** The requests that may have a password, as all do in etcd 3.4, or a token, with those fields. */
+const LOGIN_FIELDS: ReadonlyMap<string, readonly string[]> = new Map([
+  ['authenticate', ['password', 'simple_token']],
+  ['auth_user_add', ['password']],
+  ['auth_user_change_password', ['password']],
+]);
+
+/**
+ * Decodes the data of an entry, without its passwords and tokens. Returns `unknown` if the data has
+ * no known format.
+ */
 export function decodeEntryContent({ type, data }: EntryFields): EntryContent {
   if (type === 1) return { kind: 'conf', change: tryDecode(CONF_CHANGE, data) };
   if (type === 2) return { kind: 'conf2' };
   const request = tryDecode(INTERNAL_RAFT_REQUEST, data);
-  if (request !== undefined) return { kind: 'request', request };
+  if (request !== undefined) return { kind: 'request', request: withoutLogin(request) };
   const stored = tryDecode(V2_REQUEST, data);
   return stored === undefined ? { kind: 'unknown' } : { kind: 'v2', request: stored };
+}
+
+/** Whether an entry is of a kind that may have a password or a token. */
+export function concernsLogin(content: EntryContent): boolean {
+  if (content.kind !== 'request') return false;
+  return [...LOGIN_FIELDS.keys()].some((name) => content.request.values.has(name));
+}
+
+function withoutLogin(request: DecodedMessage): DecodedMessage {
+  let result = request;
+  for (const [name, fields] of LOGIN_FIELDS) {
+    let inner = messageOf(request, name);
+    if (inner === undefined) continue;
+    for (const field of fields)
+      if (bytesOf(inner, field).length > 0) inner = withField(inner, field, [Buffer.from(REMOVED)]);
+    result = withField(result, name, [inner]);
+  }
+  return result;
 }
 
 function tryDecode(schema: MessageSchema, bytes: Uint8Array): DecodedMessage | undefined {

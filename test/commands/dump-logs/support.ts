@@ -128,8 +128,8 @@ export const KINDS: readonly (readonly [type: 0 | 1 | 2, data: Buffer, text: str
   ],
   [
     0,
-    request(18n, { authUserAdd: AuthUserAddRequest.create({ name: 'u', password: 'seen' }) }),
-    'norm\theader:<ID:18 > auth_user_add:<name:"u" password:"seen" > ',
+    request(18n, { authUserAdd: AuthUserAddRequest.create({ name: 'seen', password: 'hid' }) }),
+    'norm\theader:<ID:18 > auth_user_add:<name:"seen" password:"<value removed>" > ',
   ],
   [
     0,
@@ -153,7 +153,7 @@ export const KINDS: readonly (readonly [type: 0 | 1 | 2, data: Buffer, text: str
     request(21n, {
       authenticate: InternalAuthenticateRequest.create({ name: 'u', simpleToken: 'tok' }),
     }),
-    'norm\theader:<ID:21 > authenticate:<name:"u" simple_token:"tok" > ',
+    'norm\theader:<ID:21 > authenticate:<name:"u" simple_token:"<value removed>" > ',
   ],
   [
     0,

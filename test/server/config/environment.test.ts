@@ -62,7 +62,7 @@ describe('environment', () => {
       {
         level: 'warn',
         message: 'unrecognized environment variable',
-        fields: { 'environment-variable': 'ETCD_FOO=1' },
+        fields: { 'environment-variable': 'ETCD_FOO=***' },
       },
       {
         level: 'warn',

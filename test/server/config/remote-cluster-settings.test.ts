@@ -1,12 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import {
-  withoutPassword,
-  withoutPasswords,
-} from '../../../src/base/platform/process/command-line.js';
+import { Secret } from '../../../src/base/secret.js';
+import { commandLine } from '../../../src/server/config/command-line.js';
 import { parseRemoteCluster } from '../../../src/server/config/remote-cluster-settings.js';
+import { Settings } from '../../../src/server/config/settings.js';
 
-const parse = (flags: Readonly<Record<string, string>>) =>
-  parseRemoteCluster('join', (flag) => flags[flag] ?? '');
+function parse(flags: Readonly<Record<string, string>>) {
+  const settings = new Settings();
+  settings.parse(Object.entries(flags).map(([name, value]) => `--${name}=${value}`));
+  const cluster = parseRemoteCluster('join', (flag) => settings.get(flag));
+  const password = cluster?.password instanceof Secret ? cluster.password.reveal() : undefined;
+  return cluster && { ...cluster, password };
+}
 
 describe('the settings of a remote cluster', () => {
   it('are absent without endpoints', () => {
@@ -39,9 +43,8 @@ describe('the settings of a remote cluster', () => {
 
   it('are logged without the password', () => {
     const argv = ['--join-user=root:a', '-join-user', 'root:b', '--join-password', 'c'];
-    expect(withoutPasswords(argv).join(' ')).toBe(
+    expect(commandLine(argv).join(' ')).toBe(
       '--join-user=root:*** -join-user root:*** --join-password ***',
     );
-    expect(withoutPassword('ETCD_JOIN_USER', 'root:a')).toBe('root:***');
   });
 });

@@ -1,4 +1,6 @@
 import { errorMessage } from '../../../base/errors.js';
+import type { SecretValue } from '../../../base/flags/declaration.js';
+import { isSameValue, secretValue } from '../../../base/flags/secret-flags.js';
 import { badArguments } from '../../exit.js';
 import { askSecret, readLine } from '../../frame/terminal/prompt.js';
 import type { Terminal } from '../../frame/terminal/terminal.js';
@@ -13,16 +15,16 @@ export async function newPassword(
   terminal: Terminal,
   user: string,
   interactive: boolean,
-): Promise<string> {
-  if (!interactive) return firstWord(await readLine(terminal.stdin));
+): Promise<SecretValue> {
+  if (!interactive) return secretValue(firstWord(await readLine(terminal.stdin)));
   const password = await ask(terminal, `Password of ${user}: `);
   if (password === '') throw badArguments('empty password');
   const again = await ask(terminal, `Type password of ${user} again for confirmation: `);
-  if (again !== password) throw badArguments('given passwords are different');
+  if (!isSameValue(again, password)) throw badArguments('given passwords are different');
   return password;
 }
 
-async function ask(terminal: Terminal, prompt: string): Promise<string> {
+async function ask(terminal: Terminal, prompt: string): Promise<SecretValue> {
   try {
     return await askSecret(terminal, prompt);
   } catch (error) {

@@ -13,8 +13,9 @@ import {
   standsAlone,
 } from '../../../base/flags/declaration.js';
 import { FlagSet, type NamedFlag } from '../../../base/flags/flag-set.js';
+import { maskedValue, repeatedValue } from '../../../base/flags/secret-flags.js';
 import { quoteGo } from '../../../base/go-format.js';
-import { withoutUrlSecrets } from '../../../base/url-secrets.js';
+import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
 
 /** The command line cannot be parsed. The message matches Go's flag parser (pflag or flag). */
 export class ParseError extends Error {
@@ -108,7 +109,7 @@ class Parser {
   #long(word: string): void {
     const body = word.slice(2);
     if (body.startsWith('-') || body.startsWith('=')) {
-      throw new ParseError(`bad flag syntax: ${withoutUrlSecrets(word)}`);
+      throw new ParseError(`bad flag syntax: ${this.#shown(word)}`);
     }
     const equals = body.indexOf('=');
     const name = equals < 0 ? body : body.slice(0, equals);
@@ -146,7 +147,7 @@ class Parser {
       const named = this.#flags.findShort(letter);
       if (named === undefined) {
         throw new ParseError(
-          `unknown shorthand flag: ${quoteLetter(letter)} in -${withoutUrlSecrets(group)}`,
+          `unknown shorthand flag: ${quoteLetter(letter)} in -${this.#shown(group)}`,
         );
       }
       if (group.length > 2 && group[1] === '=') {
@@ -163,6 +164,14 @@ class Parser {
       this.#assign(named, value);
       return;
     }
+  }
+
+  /** Masks what may be a password in a word that is no flag, such as `-password=…` or `-uroot:…`. */
+  #shown(word: string): string {
+    const [, head, name = '', value] = /^(-*([^=]*)=)(.*)$/s.exec(word) ?? [];
+    const flag = this.#flags.find(name)?.flag;
+    if (flag !== undefined) return head + maskedValue(flag, value);
+    return maskedValue(word.startsWith('u') ? { secret: 'login' } : {}, word);
   }
 
   #next(shown: string): string {
@@ -196,9 +205,13 @@ export interface CommandLine {
 
 /**
  * Returns `--name=value` for each of `names` that the user has given. This carries the user's flags
- * over into a command line that is suggested in a message. The caller must quote the words for a
- * shell.
+ * over into a command line that is suggested in a message, without their secrets. The caller must
+ * quote the words for a shell.
  */
 export function givenFlags({ flags, given }: CommandLine, names: readonly string[]): string[] {
-  return names.filter((name) => given.has(name)).map((name) => `--${name}=${flags[name]}`);
+  const declared: Flags = GLOBAL_FLAGS;
+  return names.flatMap((name) => {
+    const value = given.has(name) ? repeatedValue(declared[name] ?? {}, flags[name]) : undefined;
+    return value === undefined ? [] : `--${name}=${value}`;
+  });
 }

@@ -3,12 +3,13 @@ import { Command } from '@oclif/core/command';
 import type { Config } from '@oclif/core/config';
 import type { LoadOptions } from '@oclif/core/interfaces';
 import { boolFlag, type Flags, type NoFlags } from '../../../base/flags/declaration.js';
+import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
 import { HelpRequested } from '../../exit.js';
 import { OUTPUT_FORMATS, type OutputFormat, supportedFormat } from '../../output/output-format.js';
 import { isOwnCommand, refuseEmptyValues } from '../args/empty-values.js';
 import { type ParsedArguments, parseArguments } from '../args/flag-set.js';
 import { parseGoArguments } from '../args/go-flag-set.js';
-import { CONNECTION_FLAGS } from '../catalog/global-flags.js';
+import { CONNECTION_FLAGS, USER_FLAGS } from '../catalog/global-flags.js';
 import type { ManifestCommands } from '../catalog/manifest.js';
 import { flagsIn, PROGRAMS, type ProgramName, type Section } from '../catalog/programs.js';
 import type { SharedClients } from '../connection/shared-clients.js';
@@ -316,7 +317,7 @@ function withJsonForLines(
 }
 
 /** The global flags that say which cluster to talk to, and as which user. */
-const CLUSTER_FLAGS: readonly string[] = [...CONNECTION_FLAGS, 'password', 'auth-jwt-token'];
+const CLUSTER_FLAGS: readonly string[] = [...CONNECTION_FLAGS, ...USER_FLAGS];
 
 /** Adds the global flags of `batch` to the command line of one of its commands. */
 function withGlobalFlags(
@@ -325,16 +326,20 @@ function withGlobalFlags(
   program: ProgramName,
 ): ParsedArguments<Flags> {
   const global = PROGRAMS[program].globalFlags;
+  // A command with its own context is meant for another cluster, so it does not inherit the batch's
+  // endpoints, certificates and login. For one with its own address, `Session` decides.
+  const hasContext =
+    input.given.has('context') || contextNameIn(String(input.flags.endpoints)) !== undefined;
+  const notInherited: readonly string[] = [
+    ...(hasContext ? [...CLUSTER_FLAGS, 'context'] : []),
+    ...(input.given.has('user') ? USER_FLAGS : []),
+  ];
   const added = Object.entries(batch.flags).filter(
     ([name]) =>
       name in global &&
       batch.given.has(name) &&
       !input.given.has(name) &&
-      // A command with its own `--context` is meant for another cluster, so it does not inherit the
-      // batch's endpoints, certificates and login.
-      !(input.given.has('context') && CLUSTER_FLAGS.includes(name)) &&
-      // A command with its own `--user` does not inherit the password or token of the batch.
-      !(input.given.has('user') && ['password', 'auth-jwt-token'].includes(name)),
+      !notInherited.includes(name),
   );
   if (added.length === 0) return input;
   return {

@@ -86,6 +86,7 @@ export abstract class ClientCommand<
       ],
       loggerName: this.#logsAttempts(flags.debug === true) ? this.loggerName : undefined,
       sharedClients: this.invocation.batch?.clients,
+      batchFlags: this.invocation.batch?.input,
     });
     try {
       // As in etcdctl, ETCDCTL_WRITE_OUT can choose the printer too.

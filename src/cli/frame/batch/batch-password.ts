@@ -1,7 +1,10 @@
 /** Lets `batch` ask for the user's password once, instead of once for each of its commands. */
 
-import type { Flags } from '../../../base/flags/declaration.js';
+import type { Flags, SecretValue } from '../../../base/flags/declaration.js';
+import { secretValue, splitLogin } from '../../../base/flags/secret-flags.js';
 import type { ParsedArguments } from '../args/flag-set.js';
+import { ADDRESS_FLAGS, USER_FLAGS } from '../catalog/global-flags.js';
+import { variableOf } from '../connection/environment.js';
 import { askSecret } from '../terminal/prompt.js';
 import type { Terminal } from '../terminal/terminal.js';
 
@@ -14,25 +17,29 @@ export async function withPassword(
   terminal: Terminal,
 ): Promise<ParsedArguments<Flags>> {
   const { flags, given } = input;
-  const user = given.has('user') ? String(flags.user) : await userOfContext(input, terminal);
-  const hasCredentials = user.includes(':') || given.has('password') || given.has('auth-jwt-token');
+  const login = given.has('user') ? flags.user : await userOfContext(input, terminal);
+  const { user, password: known } = splitLogin(login as SecretValue);
+  const hasCredentials =
+    known !== undefined || given.has('password') || given.has('auth-jwt-token');
   if (user === '' || hasCredentials) return input;
   const password = await askSecret(terminal, 'Password: ');
-  return { ...input, flags: { ...flags, password }, given: new Set([...given, 'password']) };
+  const values = { ...flags, password } as typeof flags;
+  return { ...input, flags: values, given: new Set([...given, 'password']) };
 }
 
 /**
  * Returns the user that `--context` stores, if that user's password must be asked for. Returns an
- * empty string if the context stores the password too, or if a variable supplies a login.
+ * empty string if the context stores the password too, or if variables name the cluster with a login.
  */
 async function userOfContext(
   { flags: values, given }: ParsedArguments<Flags>,
   { environment }: Terminal,
-): Promise<string> {
+): Promise<SecretValue> {
   if (!given.has('context')) return '';
   const { ContextsFile } = await import('../connection/contexts-file.js');
   const file = new ContextsFile({ values, given }, environment);
   const { user = '', password } = await file.get(String(values.context));
-  const { ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_AUTH_JWT_TOKEN } = environment;
-  return password || ETCDCTL_USER || ETCDCTL_PASSWORD || ETCDCTL_AUTH_JWT_TOKEN ? '' : String(user);
+  const isSet = (flag: string): boolean => Boolean(environment[variableOf(flag)]);
+  const hasVariables = ADDRESS_FLAGS.some(isSet) && USER_FLAGS.some(isSet);
+  return password || hasVariables ? '' : secretValue(String(user));
 }

@@ -8,6 +8,7 @@ import { programTree } from '../catalog/program-tree.js';
 import { asPromptCommand, EXIT_BY_CTRL_C } from '../terminal/interruption.js';
 import { LineRunner } from './line-runner.js';
 import { PromptHistory } from './prompt-history.js';
+import { lineMask } from './shown-line.js';
 import { TypedLines } from './typed-lines.js';
 
 interface PromptOptions {
@@ -41,6 +42,7 @@ async function readAndRun(options: PromptOptions, runner: LineRunner): Promise<n
     }
   };
   const history = await PromptHistory.open(terminal);
+  const mask = lineMask(invocation);
   const lines = new TypedLines(invocation, input);
   const cluster = clusterName(input, terminal.environment);
   const prompt = `${cluster === undefined ? program : shownText(cluster)}> `;
@@ -50,7 +52,7 @@ async function readAndRun(options: PromptOptions, runner: LineRunner): Promise<n
     const line = await lines.next(prompt, history.lines);
     if (line === undefined || /^\s*(exit|quit)\s*$/.test(line)) return exitCode;
     if (line.trim() === '') continue;
-    await history.add(line, isCommand(line));
+    if (mask(line) === line) await history.add(line, isCommand(line));
     const code = await runLine(line, runner, terminal);
     if (code === undefined) continue;
     exitCode = code;

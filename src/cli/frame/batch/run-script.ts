@@ -8,6 +8,7 @@ import { resultLine } from './batch-terminal.js';
 import { checkedLines } from './checked-lines.js';
 import { commandWordsOf, lineCheck } from './line-check.js';
 import { type CommandResult, LineRunner } from './line-runner.js';
+import { lineMask } from './shown-line.js';
 
 interface ScriptOptions {
   readonly invocation: Invocation;
@@ -27,6 +28,7 @@ interface ScriptOptions {
 interface Outcome extends CommandResult {
   /** The number of the line, from 1. */
   readonly line: number;
+  /** The line without its secrets; empty if results are not printed. */
   readonly command: string;
 }
 
@@ -46,6 +48,7 @@ export async function runScript(options: ScriptOptions): Promise<Outcome[]> {
   // With --keep-going only the shell syntax is checked in advance. A line with an unknown command
   // or flag fails when its turn comes, and the batch continues.
   const check = keepsGoing ? commandWordsOf : lineCheck(invocation);
+  const mask = lineMask(invocation);
   const failed: Outcome[] = [];
   const mustStop = (): boolean => failed.length > 0 && !keepsGoing;
   const finish = async (outcome: Outcome): Promise<void> => {
@@ -63,7 +66,7 @@ export async function runScript(options: ScriptOptions): Promise<Outcome[]> {
       const line = ++lineCount;
       const running = runner.start(text);
       if (running === undefined) continue;
-      const command = text.trim();
+      const command = printsResults ? mask(text.trim()) : '';
       lastPrinted = lastPrinted.then(async () => finish({ line, command, ...(await running) }));
       // Avoid an unhandled rejection. The promise is awaited below, which reports the error.
       lastPrinted.catch(() => {});

@@ -1,6 +1,11 @@
 /** The global flags of each program: the flags that all of its commands accept. */
 
-import { boolFlag, type FlagValues, valueFlag } from '../../../base/flags/declaration.js';
+import {
+  boolFlag,
+  type FlagValues,
+  secretFlag,
+  valueFlag,
+} from '../../../base/flags/declaration.js';
 import { ETCD_FORMATS, OUTPUT_FORMATS } from '../../output/output-format.js';
 
 /** Declares the flag for the output format. */
@@ -56,17 +61,15 @@ export const GLOBAL_FLAGS = {
   cert: valueFlag('string', '', 'file with the certificate that the client presents to the server'),
   key: valueFlag('string', '', 'file with the private key for --cert'),
   cacert: valueFlag('string', '', "file with the CAs that may sign the server's certificate"),
-  'auth-jwt-token': valueFlag(
-    'string',
-    '',
+  'auth-jwt-token': secretFlag(
+    'all',
     'authenticate with this JSON Web Token instead of --user and --password',
   ),
-  user: valueFlag(
-    'string',
-    '',
+  user: secretFlag(
+    'login',
     'authenticate as NAME or NAME:PASSWORD; prompts for the password if none is given',
   ),
-  password: valueFlag('string', '', 'password for --user, whose whole value is then the name'),
+  password: secretFlag('all', 'password for --user, whose whole value is then the name'),
   'discovery-srv': valueFlag(
     'string',
     '',
@@ -110,10 +113,11 @@ export const OWN_GLOBAL_FLAGS = {
 /** The alternative ways to say where a cluster is. Each context needs one of them. */
 export const ADDRESS_FLAGS = ['endpoints', 'discovery-srv', 'kubeadm', 'static-pod'] as const;
 
-/**
- * Global flags that say which cluster a command talks to. Passwords are left out, so that the flags
- * can be printed.
- */
+/** The flags with which a client proves who it is: to the cluster's users, and in TLS. */
+export const USER_FLAGS = ['user', 'password', 'auth-jwt-token'] as const;
+export const CERTIFICATE_FLAGS = ['cert', 'key'] as const;
+
+/** Global flags that say which cluster a command talks to, and that a suggested line repeats. */
 export const CONNECTION_FLAGS = [
   'endpoints',
   'cacert',

@@ -48,6 +48,7 @@ export interface ManifestFlag {
   readonly helpGroup?: string;
   readonly hidden?: boolean;
   readonly options?: readonly string[];
+  readonly secret?: Flag['secret'];
 }
 
 /** The commands of the program, keyed by oclif id (`lease:grant`). */
@@ -67,6 +68,7 @@ export function declaredFlags(flags: ManifestCommand['flags']): Flags {
       const extras = {
         ...(char === undefined ? {} : { short: char }),
         ...(options === undefined ? {} : { values: options }),
+        ...(flag.secret === undefined ? {} : { secret: flag.secret }),
         aliases: flag.aliases ?? [],
         inherited: helpGroup === INHERITED_GROUP,
         hidden,

@@ -4,6 +4,7 @@
  */
 
 import { defaultValues } from '../../../base/flags/flag-set.js';
+import { secretValue } from '../../../base/flags/secret-flags.js';
 import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
 import { badArguments } from '../../exit.js';
 import { ADDRESS_FLAGS, GLOBAL_FLAGS } from '../catalog/global-flags.js';
@@ -30,13 +31,16 @@ interface CommandLine {
 export interface AppliedContext {
   readonly name: string;
   readonly settings: Context;
+  /** The flags that have their values from the context. */
+  readonly supplied: ReadonlySet<string>;
   readonly guard: ReadOnlyGuard | undefined;
 }
 
 /**
  * Reads the context that `--context NAME` or `--endpoints context:NAME` names, and copies its
  * settings into the flags. A flag that the command line or a variable has set keeps its value;
- * `named-twice.ts` checks that a variable does not lead to another cluster.
+ * `named-twice.ts` checks that a variable does not lead to another cluster, and `login-scope.ts`
+ * says which logins count.
  * @throws CommandFailure
  */
 export async function applyContext(
@@ -61,12 +65,13 @@ export async function applyContext(
     if (!(setting in context) || isChosen(setting)) continue;
     // The context's password belongs to the context's user, and must not be sent for another one.
     if (setting === 'password' && isChosen('user')) continue;
-    values[setting] = context[setting];
+    values[setting] = setting === 'user' ? secretValue(String(context.user)) : context[setting];
     given.add(setting);
   }
   return {
     name,
     settings: context,
+    supplied: new Set([...given].filter((setting) => !chosen.has(setting))),
     guard: context[READ_ONLY] ? new ReadOnlyGuard(name) : undefined,
   };
 }

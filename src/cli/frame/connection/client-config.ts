@@ -1,13 +1,11 @@
 /** Turns the global flags for TLS and for the login into options of the client, for `Session`. */
 
-import type { ClientOptions } from '../../../client/client.js';
+import { splitLogin } from '../../../base/flags/secret-flags.js';
+import type { CredentialOptions } from '../../../client/credentials.js';
 import type { GlobalValues } from '../catalog/global-flags.js';
 import { askSecret } from '../terminal/prompt.js';
 import type { Terminal } from '../terminal/terminal.js';
 import type { TlsOptions } from './tls-options.js';
-
-/** Credentials to log in with. */
-export type AuthOptions = Pick<ClientOptions, 'user' | 'password' | 'token'>;
 
 /**
  * Returns the TLS options that the flags ask for, or undefined if the flags do not ask for TLS. The
@@ -40,7 +38,7 @@ export async function authOptions(
   flags: GlobalValues,
   terminal: Terminal,
   context?: string,
-): Promise<AuthOptions> {
+): Promise<CredentialOptions> {
   const token = flags['auth-jwt-token'];
   const prompt = context === undefined ? 'Password: ' : `Password for ${context}: `;
   return token === '' ? userOptions(flags, terminal, prompt) : { token };
@@ -48,13 +46,11 @@ export async function authOptions(
 
 /** Returns a user name and a password. `user` may contain both. Prompts for a missing password. */
 export async function userOptions(
-  { user, password }: { readonly user: string; readonly password: string },
+  flags: Pick<GlobalValues, 'user' | 'password'>,
   terminal: Terminal,
   prompt: string,
-): Promise<AuthOptions> {
-  if (user === '') return {};
-  if (password !== '') return { user, password };
-  const colon = user.indexOf(':');
-  if (colon >= 0) return { user: user.slice(0, colon), password: user.slice(colon + 1) };
-  return { user, password: await askSecret(terminal, prompt) };
+): Promise<CredentialOptions> {
+  if (flags.user === '') return {};
+  const { user, password } = splitLogin(flags.user, flags.password);
+  return { user, password: password ?? (await askSecret(terminal, prompt)) };
 }

@@ -26,6 +26,7 @@ import {
   type DirectoryLock,
   DirectoryLockedError,
 } from '../../../base/platform/locks/directory-lock.js';
+import { Secret } from '../../../base/secret.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
 import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
@@ -68,7 +69,7 @@ const LOCK_ATTEMPTS = 600;
 const LOCK_PAUSE_MILLIS = 50;
 
 /** The settings of one context, named as the flags of `context set`. Paths are absolute. */
-export type Context = Readonly<Record<string, string | boolean | readonly string[]>>;
+export type Context = Readonly<Record<string, string | boolean | readonly string[] | Secret>>;
 
 interface CommandLine {
   readonly values: Readonly<Record<string, unknown>>;
@@ -246,7 +247,7 @@ export class ContextsFile {
         `credentials belong in ${PROMETHEUS_CREDENTIALS.join(' or ')}`,
       );
     }
-    if (setting === BACKUPS && typeof parsed === 'object')
+    if (setting === BACKUPS && Array.isArray(parsed))
       return parsed.map((each) => (each.includes('://') ? each : this.#pathOf(each)));
     return isPath(setting, parsed) ? this.#pathOf(String(parsed)) : parsed;
   }
@@ -278,6 +279,7 @@ function applyChanges(document: Document, name: string, changes: Readonly<Partia
   if (!document.hasIn(path)) document.setIn(path, document.createNode({}));
   for (const [setting, value] of Object.entries(changes)) {
     if (value === undefined) document.deleteIn([...path, setting]);
+    else if (value instanceof Secret) document.setIn([...path, setting], value.reveal());
     else document.setIn([...path, setting], Array.isArray(value) ? value : String(value));
   }
 }
@@ -287,9 +289,11 @@ function applyChanges(document: Document, name: string, changes: Readonly<Partia
  * other: `context list` hides it, and the file must not be readable by other users.
  */
 function withSeparatePassword(context: Context): Context {
-  if ('password' in context) return context;
+  if ('password' in context) return { ...context, password: new Secret(String(context.password)) };
   const [, user, password] = /^([^:]*):(.*)$/s.exec(String(context.user ?? '')) ?? [];
-  return user !== undefined && password ? { ...context, user, password } : context;
+  return user !== undefined && password
+    ? { ...context, user, password: new Secret(password) }
+    : context;
 }
 
 /**

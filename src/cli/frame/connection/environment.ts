@@ -4,14 +4,17 @@
  * settings for `--debug`.
  */
 
-import type { Flags } from '../../../base/flags/declaration.js';
+import type { Flag, Flags } from '../../../base/flags/declaration.js';
 import { assignFlag } from '../../../base/flags/flag-set.js';
+import { maskedValue, maskedVariable } from '../../../base/flags/secret-flags.js';
 import { formatGoMillis } from '../../../base/go-format.js';
 import type { Logger } from '../../../base/logger.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { OWN_GLOBAL_FLAGS } from '../catalog/global-flags.js';
 
 const PREFIX = 'ETCDCTL_';
+/** Earlier releases of etcdctl knew this variable, so its value is known to be no secret. */
+const API_CHOICE = /^ETCDCTL_API=[23]$/;
 
 /** The flags that {@link applyEnvironment} reads and sets. */
 export interface EnvironmentTarget {
@@ -67,8 +70,11 @@ export function applyEnvironment(
     if (name !== undefined && givenByUser.has(name)) throw shadowed(variable, logger);
     const flag = name === undefined ? undefined : target.flags[name];
     if (name === undefined || flag === undefined || value === '') {
+      const setting = `${variable}=${value}`;
       logger.warn('unrecognized environment variable', {
-        'environment-variable': `${variable}=${value}`,
+        'environment-variable': API_CHOICE.test(setting)
+          ? setting
+          : maskedVariable(variable, value),
       });
       continue;
     }
@@ -90,16 +96,17 @@ function shadowed(variable: string, logger: Logger): CommandFailure {
 
 /**
  * Returns the output of `--debug`: every flag as the variable that would set it, sorted by name.
+ * Unlike in etcdctl, passwords and tokens are masked.
  */
 export function debugLines(values: Readonly<Record<string, unknown>>, flags: Flags): string {
   return Object.entries(flags)
     .filter(([name]) => !Object.hasOwn(OWN_GLOBAL_FLAGS, name))
     .sort(([left], [right]) => (left < right ? -1 : 1))
-    .map(([name, flag]) => `${variableOf(name)}=${shown(values[name], flag.kind)}\n`)
+    .map(([name, flag]) => `${variableOf(name)}=${shown(values[name], flag)}\n`)
     .join('');
 }
 
-function shown(value: unknown, kind: string): string {
-  if (Array.isArray(value)) return `[${value.join(',')}]`;
-  return kind === 'duration' ? formatGoMillis(Number(value)) : String(value);
+function shown(value: unknown, flag: Flag): string {
+  if (Array.isArray(value)) return `[${maskedValue(flag, value)}]`;
+  return flag.kind === 'duration' ? formatGoMillis(Number(value)) : maskedValue(flag, value);
 }

@@ -43,6 +43,12 @@ export function withErrorCode(thrown: unknown): unknown {
   return new CommandFailure(known?.exitCode ?? ExitCode.Error, message, { cause, hint });
 }
 
+/** Whether a missing user or certificate may have caused an error. */
+export function mayLackLogin(error: unknown): boolean {
+  const code = codeOf(error);
+  return code === 'unauthenticated' || code === 'permission_denied' || code === 'tls_failed';
+}
+
 function codeOf(error: unknown): ErrorCode | undefined {
   if (!(error instanceof RpcError)) return isError(error) ? codeOf(error.cause) : undefined;
   const layers = diagnosesOf(error).map(({ layer }) => layer);

@@ -1,15 +1,20 @@
 import type { Flags } from '../../../base/flags/declaration.js';
 import { type Logger, silentLogger } from '../../../base/logger.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import type { CallOptions } from '../../../client/caller.js';
 import { Client, type ClientOptions, type InternalClientOptions } from '../../../client/client.js';
+import type { CredentialOptions } from '../../../client/credentials.js';
 import { type ConnectionDiagnosis, diagnosisText } from '../../../client/diagnosis.js';
+import { isAmong } from '../../../client/endpoint.js';
 import { ClientConfigError, diagnosesOf, errorText } from '../../../client/errors.js';
+import type { KnownCluster } from '../../../client/own-addresses.js';
 import type { Connector } from '../../../client/transport/connection-options.js';
 import type { DecryptionKeys } from '../../../tools/decoding/encrypted-value.js';
 import { contextNameIn, namesCluster } from '../../../tools/sources/endpoint-text.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../exit.js';
 import { UnsupportedFormatError } from '../../output/printer.js';
+import type { CommandLine } from '../args/flag-set.js';
 import { ADDRESS_FLAGS, type GlobalValues } from '../catalog/global-flags.js';
 import { goLogTime } from '../catalog/go-log.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -18,6 +23,20 @@ import type { AppliedContext } from './apply-context.js';
 import { authOptions, clientTls } from './client-config.js';
 import type { Context } from './contexts-file.js';
 import { applyEnvironment, debugLines, type EnvironmentTarget, variableOf } from './environment.js';
+import {
+  ALL_PARTS,
+  adviceForContext,
+  adviceForEndpoints,
+  adviceForSecond,
+  adviceForVariables,
+  boundParts,
+  dropVariableLogin,
+  hasPart,
+  type LoginParts,
+  NO_PARTS,
+  partsAmong,
+  withoutParts,
+} from './login-scope.js';
 import type { NamedTwice } from './named-twice.js';
 import type { ReadOnlyGuard } from './read-only-guard.js';
 import type { SharedClients } from './shared-clients.js';
@@ -36,14 +55,33 @@ export interface SessionOptions {
    * The clients that the commands of a batch share; absent if the session creates its own clients.
    */
   readonly sharedClients?: SharedClients | undefined;
+  /** The command line of that batch, whose global flags the command may have inherited. */
+  readonly batchFlags?: CommandLine | undefined;
 }
 
 /** The options that all clients of a session have in common. */
-interface SharedOptions extends Omit<ClientOptions, 'endpoints'> {
+interface SharedOptions extends Omit<InternalClientOptions, 'endpoints'> {
   /** Set for a read-only context. */
   readonly guard?: ReadOnlyGuard | undefined;
   /** Set if both a variable and a flag name the cluster. */
   readonly namedTwice?: NamedTwice | undefined;
+}
+
+/** The cluster that a login belongs to. The sessions that share the login share this too. */
+interface LoginOwner {
+  /** The parts of the login that go to no other cluster. */
+  readonly bound: LoginParts;
+  readonly includes: (endpoints: readonly string[]) => Promise<boolean>;
+  /** How to give a login to the clusters that have not got this one. */
+  readonly advice: Set<string>;
+}
+
+/** What the command line and the variables have said, apart from the values. */
+interface Origins {
+  readonly bound: LoginParts;
+  readonly namedTwice?: NamedTwice | undefined;
+  /** The variables whose login does not count. */
+  readonly dropped?: readonly string[];
 }
 
 interface Endpoints {
@@ -67,6 +105,7 @@ export class Session {
   /** The settings of the context, if one is named. */
   readonly context: Context | undefined;
   readonly #shared: SharedOptions;
+  readonly #owner: LoginOwner;
   readonly #options: SessionOptions;
   readonly #sharedClients: SharedClients | undefined;
   readonly #clients = new Map<Client, readonly string[]>();
@@ -78,6 +117,7 @@ export class Session {
     values: Readonly<Record<string, unknown>>,
     endpoints: readonly string[],
     shared: SharedOptions,
+    owner: LoginOwner,
     options: SessionOptions,
     context?: Context,
   ) {
@@ -87,6 +127,7 @@ export class Session {
     this.flags = values as unknown as GlobalValues;
     this.endpoints = endpoints;
     this.#shared = shared;
+    this.#owner = owner;
     this.#options = options;
     this.#sharedClients = options.sharedClients;
   }
@@ -97,7 +138,14 @@ export class Session {
     const values = { ...options.values };
     const target = { flags: options.inheritedFlags, values, given: new Set(options.given) };
     applyEnvironment(terminal.environment, target, new ToolLogger(terminal), options.ownVariables);
-    return Session.#configured(options, target, await namedTwice(options, target));
+    const typed = options.given;
+    const dropped = namesContext(target) ? dropVariableLogin(target, typed) : [];
+    const variables = new Set([...target.given].filter((name) => !typed.has(name)));
+    return Session.#configured(options, target, {
+      bound: boundParts(typed, variables),
+      namedTwice: await namedTwice(options, target, variables),
+      dropped,
+    });
   }
 
   /**
@@ -107,7 +155,7 @@ export class Session {
   static async #configured(
     options: SessionOptions,
     target: EnvironmentTarget,
-    namedTwice?: NamedTwice,
+    { bound, namedTwice, dropped = [] }: Origins,
   ): Promise<Session> {
     const { terminal } = options;
     const { values, given } = target;
@@ -115,7 +163,7 @@ export class Session {
     if (flags.debug) terminal.error(debugLines(values, options.inheritedFlags));
     const discovery = await discover(flags, terminal);
     const tls = await clientTls(flags, given, discovery.serverName);
-    const shared: SharedOptions = {
+    const anonymous: SharedOptions = {
       dialTimeoutMillis: flags['dial-timeout'],
       keepaliveMillis: flags['keepalive-time'],
       keepaliveTimeoutMillis: flags['keepalive-timeout'],
@@ -127,15 +175,39 @@ export class Session {
       tls,
       guard: context?.guard,
       namedTwice,
-      ...(await authOptions(flags, terminal, context?.name)),
     };
-    return new Session(values, discovery.endpoints, shared, options, context?.settings);
+    let asked: Promise<CredentialOptions> | undefined;
+    const login = () => (asked ??= authOptions(flags, terminal, context?.name));
+    const { endpoints } = discovery;
+    const callOptions = () => deadlineOf(flags);
+    const advice = new Set<string>();
+    if (context !== undefined && dropped.length > 0)
+      advice.add(adviceForVariables(dropped, context.name));
+    // If a variable has replaced the address, the comparison of the two names sees to the login.
+    const lender = namedTwice ? undefined : await lenderOf(options, target, context);
+    let withheld = NO_PARTS;
+    if (lender !== undefined) {
+      const { name, parts, ...access } = lender;
+      const lent = async () => (parts.user ? login() : {});
+      const cluster = { options: { ...anonymous, ...access }, login: lent, callOptions };
+      if (!(await addressesOf(cluster)(endpoints))) {
+        withheld = parts;
+        advice.add(adviceForEndpoints(endpoints, name));
+      }
+    }
+    const shared = withoutParts(
+      { ...anonymous, ...(withheld.user ? {} : await login()) },
+      withheld,
+    );
+    const owner = { bound, includes: ownAddresses({ ...shared, endpoints }, callOptions), advice };
+    return new Session(values, endpoints, shared, owner, options, context?.settings);
   }
 
   /**
    * Creates a client, and logs in if the flags contain credentials.
    * @param endpoints default: all endpoints from the command line or from discovery. `context:NAME`
-   *   stands for the endpoints, certificates and user of that context.
+   *   stands for the endpoints, certificates and user of that context. For an address that the user
+   *   has given as a second cluster, call {@link at} first.
    * @param exitCode exit code if the login fails
    * @throws CommandFailure
    */
@@ -145,14 +217,17 @@ export class Session {
   ): Promise<Client> {
     const name = contextIn(endpoints);
     if (name !== undefined) return (await this.#ofContext(name)).client(undefined, exitCode);
-    return this.#open({ ...this.#shared, endpoints }, exitCode);
+    // Callers find these addresses in lists of members, settings and logs, also while the cluster
+    // is down. A certificate is presented there, because a server cannot use what it learns of it.
+    const shared = await this.#optionsAt(endpoints, { ...this.#owner.bound, certificate: false });
+    return this.#open({ ...shared, endpoints }, exitCode);
   }
 
   /**
    * Returns the session for a second cluster, which a flag such as `--to` or `--from` names. That
    * session is closed together with this one.
    * @param flag the name of that flag, for the error message
-   * @param place `context:NAME`, or endpoints that are reached with this session's settings; empty
+   * @param place `context:NAME`, or endpoints as for {@link atEndpoints}; empty
    *   for this session's own cluster
    * @throws CommandFailure
    */
@@ -165,17 +240,39 @@ export class Session {
     if (flag !== '--into' && !namesCluster(place)) {
       throw badArguments(`${flag} needs an endpoint (HOST:PORT) or context:NAME, not ${place}`);
     }
-    const endpoints = place.split(',');
+    return this.atEndpoints(place.split(','));
+  }
+
+  /**
+   * Returns the session for addresses that the user has given beside the global flags. It has this
+   * session's settings, but its login only if they are of the cluster that the login belongs to.
+   */
+  async atEndpoints(endpoints: readonly string[]): Promise<Session> {
+    const name = contextIn(endpoints);
+    if (name !== undefined) return this.#ofContext(name);
+    const owner = this.#owner;
+    const place = endpoints.join();
+    const known = this.#others.get(place);
+    if (known !== undefined) return known;
+    const wanted = await this.#optionsAt(endpoints, owner.bound);
+    const lacksLogin = wanted !== this.#shared || !hasPart(wanted, ALL_PARTS);
+    if (lacksLogin && owner.bound.user && !endpoints.every((each) => isAmong(each, this.endpoints)))
+      owner.advice.add(adviceForSecond(endpoints));
+    // Without a login it does not matter whether the variable's address is the flag's cluster.
+    const namedTwice = hasPart(wanted, owner.bound) ? wanted.namedTwice : undefined;
+    const values = { ...this.values, endpoints };
     const session =
       this.#others.get(place) ??
-      new Session(
-        { ...this.values, endpoints },
-        endpoints,
-        { ...this.#shared, namedTwice: undefined },
-        this.#options,
-      );
+      new Session(values, endpoints, { ...wanted, namedTwice }, owner, this.#options);
     this.#others.set(place, session);
     return session;
+  }
+
+  /** Returns the options of a client, without these parts of the login if it is not theirs. */
+  async #optionsAt(endpoints: readonly string[], parts: LoginParts): Promise<SharedOptions> {
+    const shared = this.#shared;
+    if (!hasPart(shared, parts) || (await this.#owner.includes(endpoints))) return shared;
+    return withoutParts(shared, parts);
   }
 
   /**
@@ -188,7 +285,8 @@ export class Session {
     if (known !== undefined) return known;
     const { contextTarget } = await import('./apply-context.js');
     const target = contextTarget(name, this.values, this.#options);
-    const session = await Session.#configured(this.#options, target);
+    const session = await Session.#configured(this.#options, target, { bound: ALL_PARTS });
+    if (!hasPart(session.#shared, ALL_PARTS)) session.#owner.advice.add(adviceForContext(name));
     this.#others.set(name, session);
     return session;
   }
@@ -233,7 +331,8 @@ export class Session {
    * those of this one. Both sessions must be closed.
    */
   another(): Session {
-    return new Session(this.values, this.endpoints, this.#shared, this.#options, this.context);
+    const { values, endpoints, context } = this;
+    return new Session(values, endpoints, this.#shared, this.#owner, this.#options, context);
   }
 
   /**
@@ -258,7 +357,7 @@ export class Session {
    */
   async foreignClient(
     endpoint: string,
-    access: Pick<ClientOptions, 'tls' | 'user' | 'password'>,
+    access: Pick<InternalClientOptions, 'tls' | 'user' | 'password'>,
   ): Promise<Client> {
     if (contextNameIn(endpoint) !== undefined) {
       if (access.tls === undefined && access.user === undefined) return this.client([endpoint]);
@@ -302,8 +401,7 @@ export class Session {
    * is `none`.
    */
   deadline(rule: 'after-setup' | 'none' = 'after-setup'): CallOptions {
-    if (rule === 'none') return {};
-    return { deadlineMillis: nodeClock.monotonicMillis() + this.flags['command-timeout'] };
+    return rule === 'none' ? {} : deadlineOf(this.flags);
   }
 
   /**
@@ -324,12 +422,16 @@ export class Session {
     return known;
   }
 
-  /** Adds the connection diagnoses to a failure as its hint. */
+  /** Adds the connection diagnoses to a failure as its hint, and how to give a missing login. */
   async explained(failure: CommandFailure): Promise<CommandFailure> {
     const { exitCode, message, cause } = failure;
-    const diagnoses = await this.diagnoses(cause);
-    if (diagnoses.length === 0) return failure;
-    const hint = diagnoses.map(diagnosisText).join('\n');
+    const diagnoses = (await this.diagnoses(cause)).map(diagnosisText);
+    const sessions = [this, ...this.#others.values()];
+    const advice = new Set(sessions.flatMap((session) => [...session.#owner.advice]));
+    const isAdvised = advice.size > 0 && (await import('./error-code.js')).mayLackLogin(cause);
+    if (diagnoses.length === 0 && !isAdvised) return failure;
+    const reasons = diagnoses.length > 0 ? diagnoses : (failure.hint ?? []);
+    const hint = [reasons, isAdvised ? [...advice] : []].flat().join('\n');
     return new CommandFailure(exitCode, message, { cause, hint });
   }
 
@@ -350,8 +452,7 @@ async function complete(
   const { values, given } = target;
   // The flags are declared in GLOBAL_FLAGS, so the values have these types.
   const flags = values as unknown as GlobalValues;
-  const isNamed = given.has('context') || contextIn(flags.endpoints) !== undefined;
-  const context = isNamed
+  const context = namesContext(target)
     ? await (await import('./apply-context.js')).applyContext(target, terminal)
     : undefined;
   if (flags.kubeadm || given.has('static-pod')) {
@@ -369,6 +470,7 @@ async function complete(
 async function namedTwice(
   typed: SessionOptions,
   target: EnvironmentTarget,
+  setByVariables: ReadonlySet<string>,
 ): Promise<NamedTwice | undefined> {
   const isOn = (name: string): boolean => target.given.has(name) && Boolean(target.values[name]);
   const flags = ['context', 'kubeadm', 'static-pod'].filter(
@@ -382,10 +484,83 @@ async function namedTwice(
     return (await discover(completed.flags, typed.terminal)).endpoints;
   };
   const { NamedTwice } = await import('./named-twice.js');
+  const ofVariables = partsAmong(setByVariables);
+  // As beside `--endpoints`, the certificate of a static pod serves for whatever address is given.
+  const ofFlags = {
+    user: !ofVariables.user,
+    certificate: !ofVariables.certificate && flags.includes('context'),
+  };
   return new NamedTwice(
     { names: variables.map(variableOf), endpoints: await endpointsOf(target) },
     { names: flags, endpoints: await endpointsOf(typed) },
+    { ofVariables, ofFlags },
   );
+}
+
+/**
+ * A command may take its login from a context or a batch, and yet have an address of its own. This
+ * then returns the cluster that the login was given for, and which parts of it the command has.
+ */
+async function lenderOf(
+  options: SessionOptions,
+  { flags, values, given }: EnvironmentTarget,
+  context: AppliedContext | undefined,
+) {
+  const { batchFlags: batch, terminal } = options;
+  const supplied = [...(context?.supplied ?? [])];
+  const isAddress = (name: string): boolean => ADDRESS_FLAGS.some((each) => each === name);
+  if (supplied.some(isAddress)) return undefined;
+  const inherited = [...(batch?.given ?? [])].filter((name) => values[name] === batch?.flags[name]);
+  const leavesBatch =
+    inherited.length > 0 &&
+    [...(batch?.given ?? [])].some((name) => isAddress(name) || name === 'context') &&
+    [...given].some((name) => isAddress(name) && !inherited.includes(name)) &&
+    Object.values(partsAmong(new Set(inherited))).includes(true);
+  const parts = partsAmong(new Set([...supplied, ...(leavesBatch ? inherited : [])]));
+  if (!parts.user && !parts.certificate) return undefined;
+  const target =
+    batch && leavesBatch
+      ? { flags, values: { ...batch.flags }, given: new Set(batch.given) }
+      : (await import('./apply-context.js')).contextTarget(context?.name ?? '', values, options);
+  const own = await complete(target, terminal);
+  const { endpoints, serverName } = await discover(own.flags, terminal);
+  const name = own.context ? `the context ${own.context.name}` : "the batch's cluster";
+  return { name, parts, endpoints, tls: await clientTls(own.flags, target.given, serverName) };
+}
+
+/** Returns a test of whether endpoints are of the cluster that these options reach. */
+function ownAddresses(
+  { namedTwice, ...own }: SharedOptions & Endpoints,
+  callOptions: () => CallOptions,
+): LoginOwner['includes'] {
+  let includes: LoginOwner['includes'] | undefined;
+  return async (others) => {
+    if (others.every((each) => isAmong(each, own.endpoints))) return true;
+    // Until the two names are compared, it is not known which endpoints may get the login.
+    const endpoints = (await namedTwice?.checked(own, callOptions)) ?? own.endpoints;
+    includes ??= addressesOf({
+      options: { ...own, endpoints },
+      login: async () => own,
+      callOptions,
+    });
+    return includes(others);
+  };
+}
+
+/** Loads `OwnAddresses`, which few commands need. */
+function addressesOf(cluster: KnownCluster): LoginOwner['includes'] {
+  const addresses = import('../../../client/own-addresses.js').then(
+    ({ OwnAddresses }) => new OwnAddresses(cluster),
+  );
+  return async (endpoints) => (await addresses).include(endpoints);
+}
+
+function deadlineOf(flags: GlobalValues): CallOptions {
+  return { deadlineMillis: nodeClock.monotonicMillis() + flags['command-timeout'] };
+}
+
+function namesContext({ values, given }: EnvironmentTarget): boolean {
+  return given.has('context') || contextIn(values.endpoints as readonly string[]) !== undefined;
 }
 
 /** Returns NAME if the endpoints are just `context:NAME`. */
@@ -421,7 +596,7 @@ function connectionLog(terminal: Terminal): NonNullable<ClientOptions['onConnect
   return ({ endpoint, state, failure }) => {
     const cause = failure === undefined ? '' : `, last error: ${diagnosisText(failure)}`;
     const text = `Subchannel Connectivity change to ${state}${cause}`;
-    terminal.error(`${goLogTime()}INFO: [core] [${endpoint}] ${text}\n`);
+    terminal.error(withoutUrlSecrets(`${goLogTime()}INFO: [core] [${endpoint}] ${text}\n`));
   };
 }
 

@@ -1,3 +1,5 @@
+import { createHash } from 'node:crypto';
+import { Secret } from '../../../base/secret.js';
 import { Client, type InternalClientOptions } from '../../../client/client.js';
 import { promptInterruption } from '../terminal/interruption.js';
 
@@ -16,7 +18,8 @@ export class SharedClients {
     promptInterruption()?.throwIfAborted();
     // Leave the environment and the logger out of the cache key: all commands of a batch have the
     // same environment, and every logger writes to whichever command is currently running.
-    const key = JSON.stringify({ ...options, environment: undefined, logger: undefined });
+    const settings = { ...options, environment: undefined, logger: undefined };
+    const key = createHash('sha256').update(JSON.stringify(settings, revealed)).digest('hex');
     const known = this.#clients.get(key);
     if (known !== undefined) return known;
     const client = new Client(options);
@@ -42,4 +45,10 @@ export class SharedClients {
     this.#clients.clear();
     this.#logins.clear();
   }
+}
+
+/** As JSON all secrets are alike, and a line with a wrong password would get another line's login. */
+function revealed(this: Record<string, unknown>, name: string, value: unknown): unknown {
+  const original = this[name];
+  return original instanceof Secret ? original.reveal() : value;
 }

@@ -3,6 +3,7 @@
  * found the command that was meant. Passwords are left out of it, because errors end up in logs.
  */
 
+import { repeatedValue } from '../../../base/flags/secret-flags.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import { CONNECTION_FLAGS, CONTEXT_FLAGS } from '../catalog/global-flags.js';
@@ -11,10 +12,6 @@ import type { Match } from './match-phrase.js';
 import { isPlaceholder, type Phrase } from './phrase.js';
 import type { MeantFlag, TypedLine } from './typed-line.js';
 
-/** Flags whose value is a secret. The suggested line has a placeholder instead. */
-const SECRET_FLAGS = /password$|^auth-jwt-token$/;
-/** Flags whose value may be `NAME:PASSWORD`. */
-const LOGIN_FLAGS = /^(dest-)?user$/;
 const CLUSTER_FLAGS: readonly string[] = [...CONNECTION_FLAGS, ...Object.keys(CONTEXT_FLAGS)];
 
 export function helpLine(command: ManifestCommand): string {
@@ -39,7 +36,7 @@ export function meantLine(
       ? withMissingArguments(command, match.rest, line)
       : fill(withoutOverridden(phrase.meant, flags), match, flags);
   const words = command.id === 'user:add' ? own.map(withoutPassword) : own;
-  const tail = line.tail.map(shellWord);
+  const tail = line.tail.map((word) => shellWord(withoutUrlSecrets(word)));
   return ['etcdkit', ...command.id.split(':'), ...words, ...flags.map(flagText), ...tail].join(' ');
 }
 
@@ -87,7 +84,7 @@ function withMissingArguments(
   given: readonly string[],
   { flags, tail }: TypedLine,
 ): string[] {
-  const words = given.map(shellWord);
+  const words = given.map((word) => shellWord(withoutUrlSecrets(word)));
   if (tail.length > 0) return words;
   const required = command.usage.replace(/\[[^\]]*\]|\(.*\)/g, '').matchAll(/(--\S+ )?<([^>]*)>/g);
   let position = 0;
@@ -110,12 +107,11 @@ export function maxArguments({ usage }: ManifestCommand): number {
   return positional.match(/<[^>]*>|\[[^\]]*\]|\b(PATH|KEY|pageid|itemid)\b/g)?.length ?? 0;
 }
 
-export function flagText({ name, spelling, value }: MeantFlag): string {
+export function flagText({ name, spelling, value, secret }: MeantFlag): string {
   if (value === undefined) return spelling;
-  if (SECRET_FLAGS.test(name)) return `${spelling} ${name.toUpperCase().replace(/.*-/, '')}`;
-  const shown = shellWord(
-    LOGIN_FLAGS.test(name) ? withoutPassword(value) : withoutUrlSecrets(value),
-  );
+  const repeated = repeatedValue(secret ? { secret } : {}, value);
+  if (repeated === undefined) return `${spelling} ${name.toUpperCase().replace(/.*-/, '')}`;
+  const shown = shellWord(repeated);
   // Write `--flag=value` where a separate word might be misread: after a switch, which takes `true`
   // or `false` only in that form; after `--prefix`, whose value is optional; and for the value `-`.
   const needsEquals = /^(-|(true|false|[01tf])$)/i.test(value) || name === 'prefix';

@@ -15,6 +15,7 @@ export interface MeantFlag {
   /** With its dashes. */
   readonly spelling: string;
   readonly value: string | undefined;
+  readonly secret?: Flag['secret'];
 }
 
 /**
@@ -167,7 +168,7 @@ class TypedLineReader {
     const takesValue = flag.kind !== 'bool' && !flag.mayBeSwitch;
     const record = (typed: string | undefined) => {
       const value = typed === undefined && takesValue ? 'VALUE' : correctedValue(flag, typed);
-      this.#line.flags.push({ name, spelling, value });
+      this.#line.flags.push({ name, spelling, value, secret: flag.secret });
     };
     return { takesValue, record };
   }

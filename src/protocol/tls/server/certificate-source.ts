@@ -1,5 +1,6 @@
 import { toUtf8 } from '../../../base/decode-text.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import { Secret } from '../../../base/secret.js';
 import { loadKeyPair, type UsableKeyPair } from '../key-pair.js';
 
 /** Reads a whole file. */
@@ -8,7 +9,7 @@ export type ReadFile = (path: string) => Promise<Buffer>;
 /** The file contents at the last read, and the key pair created from them. */
 interface Loaded {
   readonly certificate: Buffer;
-  readonly key: Buffer;
+  readonly key: Secret<Buffer>;
   readonly pair: UsableKeyPair;
 }
 
@@ -60,9 +61,10 @@ export class CertificateSource {
     const certificate = await readNamed(this.readFile, this.certFile);
     const key = await readNamed(this.readFile, this.keyFile);
     const current = this.#current;
-    if (current?.certificate.equals(certificate) && current.key.equals(key)) return current.pair;
+    if (current?.certificate.equals(certificate) && current.key.reveal().equals(key))
+      return current.pair;
     const pair = loadKeyPair(certificate, key);
-    this.#current = { certificate, key, pair };
+    this.#current = { certificate, key: new Secret(key), pair };
     return pair;
   }
 }

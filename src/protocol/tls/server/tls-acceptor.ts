@@ -227,7 +227,7 @@ function createContext(
 ): SecureContext {
   return createSecureContext({
     cert: pair.certificate,
-    key: pair.key,
+    key: pair.key.reveal(),
     minVersion,
     maxVersion,
     ciphers: ciphersForGoKeys(ciphers),

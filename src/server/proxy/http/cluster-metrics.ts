@@ -6,7 +6,7 @@ import {
 } from 'node:http';
 import { get as getSecure } from 'node:https';
 import type { ClientTlsOptions } from '../../../client/transport/connection-options.js';
-import { currentTls } from '../../../client/transport/current-tls.js';
+import { pemOf } from '../../../client/transport/current-tls.js';
 import { replyError } from '../../../protocol/net/responses.js';
 
 /** Idle timeout of the request to the member. */
@@ -49,7 +49,7 @@ export class ClusterMetrics {
 
   #get(url: string, onAnswer: (answer: IncomingMessage) => void): ClientRequest {
     if (!url.startsWith('https:')) return getPlain(url, { timeout: MEMBER_MILLIS }, onAnswer);
-    const { ca, cert, key, insecureSkipVerify } = currentTls(this.#tls ?? {});
+    const { ca, cert, key, insecureSkipVerify } = pemOf(this.#tls ?? {});
     return getSecure(
       url,
       { ca, cert, key, timeout: MEMBER_MILLIS, rejectUnauthorized: insecureSkipVerify !== true },

@@ -87,7 +87,12 @@ export class PortSurvey {
     const end = nodeClock.monotonicMillis() + timeoutMillis;
     const remaining = () => Math.max(end - nodeClock.monotonicMillis(), 0);
     const get = (endpoint: Endpoint, path: string) =>
-      probePort(endpoint, path, { cert: identity?.cert, key: identity?.key }, remaining());
+      probePort(
+        endpoint,
+        path,
+        { cert: identity?.cert, secretKey: identity?.secretKey },
+        remaining(),
+      );
 
     const path = role === 'metrics' ? '/metrics' : '/version';
     const { endpoint, probe } = await probeWithOrWithoutTls(named, (each) => get(each, path));

@@ -3,6 +3,7 @@
 import { errorMessage } from '../../../base/errors.js';
 import { parseJson } from '../../../base/plain-value.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import type { Secret } from '../../../base/secret.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { Environment } from '../../../client/proxy.js';
 import {
@@ -24,7 +25,7 @@ export interface PrometheusAccess {
   /** With its path prefix, and without a login or a final slash. */
   readonly url: string;
   /** A bearer token, or `USER:PASSWORD`. */
-  readonly credential: { readonly token: string } | { readonly login: string } | undefined;
+  readonly credential: { readonly token: Secret } | { readonly login: Secret } | undefined;
   readonly ca: string[] | undefined;
   readonly environment: Environment;
   /** The limit for each query. */
@@ -77,12 +78,14 @@ export class PrometheusApi {
     const { credential } = access;
     if (credential === undefined) return;
     if ('token' in credential) {
-      this.#headers.authorization = `Bearer ${credential.token}`;
-      this.#secrets.push(credential.token);
+      const token = credential.token.reveal();
+      this.#headers.authorization = `Bearer ${token}`;
+      this.#secrets.push(token);
     } else {
-      const encoded = Buffer.from(credential.login).toString('base64');
+      const login = credential.login.reveal();
+      const encoded = Buffer.from(login).toString('base64');
       this.#headers.authorization = `Basic ${encoded}`;
-      this.#secrets.push(encoded, credential.login, credential.login.replace(/^[^:]*:/, ''));
+      this.#secrets.push(encoded, login, login.replace(/^[^:]*:/, ''));
     }
   }
 

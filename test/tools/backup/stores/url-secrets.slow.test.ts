@@ -3,8 +3,8 @@ import { type AddressInfo, createServer } from 'node:net';
 import { inspect } from 'node:util';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { withoutPasswords } from '../../../../src/base/platform/process/command-line.js';
 import { isPrivateLine } from '../../../../src/cli/frame/batch/prompt-history.js';
+import { commandLine } from '../../../../src/server/config/command-line.js';
 import { backupStatus } from '../../../../src/tools/backup/listing/backup-status.js';
 import { withoutSecrets } from '../../../../src/tools/doctor/collect/settings/secrets.js';
 import { openStore } from '../../../../src/tools/stores/open-store.js';
@@ -108,7 +108,7 @@ describe('a secret in the location of a store', () => {
     ]));
 
   it("is not in the server's log", () =>
-    expectNoSecret(URLS, (location) => withoutPasswords([`--backup-to=${location}`, location])));
+    expectNoSecret(URLS, (location) => commandLine([`--backup-to=${location}`, location])));
 
   it("is not in the prompt's history", () =>
     expectNoSecret(URLS, (location) => isPrivateLine(`backup list ${location}`) || location));
@@ -119,5 +119,5 @@ it.each([
   'a=http://one:2380,b=http://[::1]:2380',
   '/backups/ann@example.com/10:30',
 ])('%s has no secret, and is logged as it is', (text) => {
-  expect(withoutPasswords([text])).toEqual([text]);
+  expect(commandLine([text])).toEqual([text]);
 });

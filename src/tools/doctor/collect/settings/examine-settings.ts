@@ -16,6 +16,7 @@ import type { Fs } from '../../../../base/platform/files/fs.js';
 import { ownershipOf } from '../../../../base/platform/files/ownership.js';
 import { hostAddresses } from '../../../../base/platform/network/host-addresses.js';
 import { nodeClock } from '../../../../base/platform/time/node-clock.js';
+import type { Secret } from '../../../../base/secret.js';
 import { OWN_DATABASE } from '../../../../member/database-choice/choose-database.js';
 import { certificateFacts } from '../../../../protocol/tls/certificate-facts.js';
 import { loadKeyPair, parseCertificates } from '../../../../protocol/tls/key-pair.js';
@@ -353,7 +354,7 @@ export interface PeerIdentity {
   /** The file of the member's settings. */
   readonly file: string;
   readonly cert?: string;
-  readonly key?: string;
+  readonly secretKey?: Secret;
   readonly ca?: Buffer | undefined;
 }
 
@@ -369,7 +370,7 @@ export async function peerIdentityOf(fs: Fs, settings: SettingsFacts): Promise<P
   const authorities = usable('peer-trusted-ca-file');
   return {
     file: settings.file,
-    ...(pair && { cert: pair.certificate, key: pair.key }),
+    ...(pair && { cert: pair.certificate, secretKey: pair.key }),
     ca: authorities && (await readSmallFile(fs, authorities.path)),
   };
 }

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { withoutPasswords } from '../../../../src/base/platform/process/command-line.js';
+import { commandLine } from '../../../src/server/config/command-line.js';
 
 it('the command line in /debug/vars hides passwords, whichever flag syntax is used', () => {
   const argv = ['etcd', '--discovery-password=a b', '-discovery-password', 'c', '--name', 'n'];
-  expect(withoutPasswords(argv)).toEqual([
+  expect(commandLine(argv)).toEqual([
     'etcd',
     '--discovery-password=***',
     '-discovery-password',
