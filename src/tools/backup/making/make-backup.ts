@@ -51,6 +51,7 @@ export interface BackupJob {
   readonly store: BackupStore;
   readonly compression: Compression;
   readonly keys: EncryptionKeys | undefined;
+  readonly withoutEncryption?: RunBackupOptions['withoutEncryption'];
   readonly tags?: readonly string[] | undefined;
   /** Undefined to keep all backups. */
   readonly retention: Retention | undefined;
@@ -273,7 +274,7 @@ async function storeBackup(
   job: BackupJob,
   origin: Pick<RunBackupOptions, 'source' | 'secret' | 'imported'> & { earlier: readonly Chain[] },
 ): Promise<MadeBackup> {
-  const { store, keys, inclusion, signal, onProgress, onEvent } = job;
+  const { store, keys, inclusion, signal, onProgress } = job;
   let files: IncludedFiles | undefined;
   const storeFiles = async (name: string, revision: number): Promise<string | undefined> => {
     files = await inclusion?.store(store, { name, revision });
@@ -295,10 +296,10 @@ async function storeBackup(
       compression: job.compression,
       tags: job.tags,
       keys,
+      withoutEncryption: job.withoutEncryption,
       storeFiles,
       temporaryPath,
       onProgress,
-      onWarning: (warning) => onEvent({ kind: 'warning', warning }),
       signal,
     });
     return { manifest, earlier: origin.earlier, files };
