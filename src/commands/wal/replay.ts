@@ -16,11 +16,13 @@ import { logFailure } from '../../cli/wal/log-failure.js';
 import { FROM_OR_INDEX_FLAG, LOG_FLAGS, sourceAndIndex } from '../../cli/wal/log-flags.js';
 import { logPaths, withLog } from '../../cli/wal/log-reading.js';
 import { summaryJson, summaryText } from '../../cli/wal/replay-summary.js';
+import { tellUnchecked } from '../../cli/write/unchecked.js';
 import { INCOMPLETE_FLAG } from '../../cli/write/write-target.js';
 import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
 import { choosePace } from '../../tools/write/wal-replay/choose-pace.js';
 import { replayConflicts } from '../../tools/write/wal-replay/endangered-keys.js';
 import { LogReplay, type Pace } from '../../tools/write/wal-replay/log-replay.js';
+import { WriteCheck } from '../../tools/write/write-check.js';
 import { FLAG_REMEDIES } from '../../tools/write/write-shortfalls.js';
 
 const FLAGS = {
@@ -96,7 +98,7 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
           : await replayConflicts(log.reader, outcomes, from, { client, callOptions });
         const hindrances = [...missing, ...conflicts.map((each) => ({ ...each, hint: YES_HINT }))];
         if (flags['dry-run']) {
-          await this.#dryRun(log, from, flags.to, asJson);
+          await this.#dryRun(log, from, flags.to, new WriteCheck(client, callOptions), asJson);
           return requireNoShortfall(hindrances, 'nothing would be written');
         }
         const [conflict] = missing.length > 0 || asJson ? [] : conflicts;
@@ -120,10 +122,18 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
   }
 
   /** Prints which entries would be replayed. */
-  #dryRun(log: MemberLog, from: number, to: string, asJson: boolean): Promise<void> {
+  async #dryRun(
+    log: MemberLog,
+    from: number,
+    to: string,
+    check: WriteCheck,
+    asJson: boolean,
+  ): Promise<void> {
+    await check.noteAnyWrites();
+    const unchecked = tellUnchecked(check.unchecked, this.terminal);
     const { outline } = log.reader;
     const [first, last] = [Math.max(from, outline.firstIndex), outline.lastIndex];
-    const json = JSON.stringify({ dry_run: true, first_index: first, last_index: last });
+    const json = JSON.stringify({ dry_run: true, first_index: first, last_index: last, unchecked });
     const text = `The writes in entries ${first} to ${last} would be sent to ${to}.`;
     return this.write(`${asJson ? json : text}\n`);
   }

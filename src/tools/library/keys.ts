@@ -13,6 +13,7 @@ import { openSource } from '../sources/open/open-source.js';
 import type { SourceRange } from '../sources/source.js';
 import { applyPlan } from '../write/apply-plan.js';
 import { type KeyPlan, planKeyRestore } from '../write/key-restore-plan.js';
+import { WriteCheck } from '../write/write-check.js';
 import type { Decisions, Remedies } from '../write/write-shortfalls.js';
 import { exportedError } from './access.js';
 import { partsOf, requireCurrent, type Source, type SourceParts } from './source.js';
@@ -192,6 +193,8 @@ export interface RestoreResult {
   readonly written: number;
   /** The number of the source's keys that still differ, because an option has accepted that. */
   readonly notRestored: number;
+  /** What a dry run could not find out, such as whether the user may write, if anything. */
+  readonly unchecked?: readonly string[];
 }
 
 /** The internal plan behind each exported one, which callers cannot reach and so cannot rely on. */
@@ -266,6 +269,7 @@ export async function applyRestore(
       cluster: cluster.source,
       callOptions: cluster.request.callOptions,
       isDryRun: dryRun,
+      check: dryRun ? new WriteCheck(cluster.client, cluster.request.callOptions) : undefined,
       signal,
       onProgress,
       onOutcomes(outcomes) {
@@ -278,7 +282,7 @@ export async function applyRestore(
       },
     });
     report.requireComplete();
-    return result;
+    return report.unchecked.size > 0 ? { ...result, unchecked: [...report.unchecked] } : result;
   } catch (error) {
     throw exportedError(stored.opened.named(error), signal);
   }

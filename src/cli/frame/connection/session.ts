@@ -384,7 +384,12 @@ export class Session {
   ): Promise<Client> {
     try {
       const endpoints = await namedTwice?.checked(wanted, () => this.deadline());
-      const options = { ...wanted, endpoints: endpoints ?? wanted.endpoints };
+      // Every client of a command is made here, also those of `--to` and `--from`.
+      const isDryRun = this.#options.values['dry-run'] === true;
+      const guard = isDryRun
+        ? new (await import('./dry-run-guard.js')).DryRunGuard()
+        : wanted.guard;
+      const options = { ...wanted, guard, endpoints: endpoints ?? wanted.endpoints };
       const shared = this.#sharedClients?.get(options);
       const client = shared ?? new Client(options);
       this.#clients.set(client, options.endpoints);
