@@ -9,7 +9,7 @@ export function serverReference(): string {
   return page([
     GENERATED,
     '# Server settings',
-    '`etcdkit serve` and `etcd` take each setting from a flag, from a variable, or from the YAML file that `--config-file` names. With a file, flags and variables have no effect. Setting both a flag and its variable is an error. A dot in a YAML key stands for one level of nesting.',
+    '`etcdkit serve` and `etcd` take each setting from a flag, from a variable, or from the YAML file that `--config-file` names. With a file, flags and variables have no effect. Setting both a flag and its variable is an error, and so is an unknown `ETCD_BACKUP_*` variable. Other unknown variables are logged without their values. A dot in a YAML key stands for one level of nesting.',
     'Settings marked "etcdkit only" are unknown to etcd. [Compatibility](../compatibility.md#server-flags) says where the others differ from etcd, and lists the [feature gates](../compatibility.md#feature-gates).',
     ...Object.entries(SECTIONS).flatMap(([title, flags]) => [`## ${title}`, settings(flags)]),
   ]);
