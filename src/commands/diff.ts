@@ -80,7 +80,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Diff extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows how keys differ between revisions, snapshots and clusters';
   static override description =
-    'Compares two states. --from names the first and --to the second; both default to the cluster. --rev and --time apply to the first, --until to the second, and a source may end with @REVISION or @TIME. --since compares two states of one source. Prints a unified diff of the values; the lines of "-w jsonl" can be applied with "import". Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error; and with 7 if a state may be incomplete.';
+    'Compares two states. --from names the first and --to the second; both default to the cluster. --rev and --time apply to the first, --until to the second, and a source may end with @REVISION or @TIME. --since compares two states of one source. Prints a unified diff of the values; the lines of "-w jsonl" can be applied with "import", those of Kubernetes Secrets only if --show-secrets is given. Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error; and with 7 if a state may be incomplete.';
   static override knownAs = [
     'compare|cmp => --since 10m',
     'compare|cmp FIRST SECOND => --from FIRST --to SECOND',

@@ -72,7 +72,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Prints the entries of a write-ahead log (WAL)';
   static override description =
-    'Prints the WAL of a running or stopped member. On a terminal, etcdkit says whose WAL it is, and prints one readable line for each entry. Given several members, it shows where their WALs diverge, or with --events who led in each term. It also takes a WAL directory or one WAL file. Corrupt records are skipped; the exit code is then 7.\n\nIn a pipe, and under the name etcd-dump-logs, it prints the entries after the last snapshot like etcd-dump-logs 3.6. With `-w json` every line is an object: a `log`, then one `entry` for each entry, then an `end`. With --raw there is one object for each record. Bytes are in base64; if a key is text, `key_text` has it. With `-w yaml` every entry is a document with readable keys and values, and with `-w k8s` only the Kubernetes objects are printed.';
+    'Prints the WAL of a running or stopped member. On a terminal, etcdkit says whose WAL it is, and prints one readable line for each entry. Given several members, it shows where their WALs diverge, or with --events who led in each term. It also takes a WAL directory or one WAL file. Corrupt records are skipped; the exit code is then 7.\n\nIn a pipe, and under the name etcd-dump-logs, it prints the entries after the last snapshot like etcd-dump-logs 3.6. With `-w json` every line is an object: a `log`, then one `entry` for each entry, then an `end`. With --raw there is one object for each record. Bytes are in base64; if a key is text, `key_text` has it. Kubernetes Secrets are left out unless --show-secrets or --raw is given. With `-w yaml` every entry is a document with readable keys and values, and with `-w k8s` only the Kubernetes objects are printed.';
   static override knownAs = [
     'wal dump|cat|print|list|get|log|logs DATA_DIR',
     'waldump|dump-wal DATA_DIR',
@@ -169,7 +169,9 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
     const decodesValues = format === 'yaml' || format === 'k8s';
     if (decodesValues && decoder !== '')
       throw new CommandFailure(ExitCode.Error, `--stream-decoder cannot be used with -w ${format}`);
-    const decoding = decodesValues ? await decodeOptions(flags) : {};
+    const decoding = decodesValues
+      ? await decodeOptions(flags)
+      : { showSecrets: flags['show-secrets'] };
     const { terminal } = this;
     const display = new LogDisplay(terminal, (content) => this.write(content));
     const { write, onProgress } = display;
@@ -181,7 +183,7 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
       return display.during(path, () => dumpRaw(nodeFs, path, options));
     }
     const entryText = documentText(format, decoding) ?? entryLine;
-    const dump = new EntryDump({ ...output, entryText });
+    const dump = new EntryDump({ ...output, entryText, decoding });
     await display.during(path, async () => {
       // What became of a request depends on the entries before the first one that is shown, so the
       // log is opened separately for that, with all of its files.

@@ -2,10 +2,10 @@ import { counted } from '../../base/counted.js';
 import { type PlainValue, plainObject } from '../../base/plain-value.js';
 import { isLatest } from '../../base/recovery-target.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import type { MarkedChange } from '../../tools/read/change-facts.js';
 import type { HistoryBatch, HistorySummary } from '../../tools/read/history-question.js';
 import type { ReadResult } from '../../tools/read/read.js';
 import { restoreText } from '../../tools/read/restore-text.js';
-import type { OriginalChange } from '../../tools/sources/change-origins.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
 import { spanText } from '../../tools/sources/gaps.js';
 import type { Restore } from '../../tools/sources/lineage.js';
@@ -141,7 +141,7 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
     });
   }
 
-  #textOf(change: OriginalChange): string {
+  #textOf(change: MarkedChange): string {
     const { format, input } = this.#options;
     const options = { ...this.#shownDecoding, showsKey: !this.#isOneKey };
     if (format !== undefined) return changeRecord(change, format, options);
@@ -189,7 +189,7 @@ export function revertFlags(input: HistoryInput, names: readonly string[]): stri
 }
 
 /** For a range of keys, scripts get a request only if it names a user or ends a lease. */
-function withNotableOrigin(change: OriginalChange): OriginalChange {
+function withNotableOrigin(change: MarkedChange): MarkedChange {
   const { origin } = change;
   return origin?.user === '' && origin.endedLease === undefined
     ? { ...change, origin: undefined }

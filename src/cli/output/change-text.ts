@@ -5,10 +5,13 @@
 
 import { counted } from '../../base/counted.js';
 import { plainObject } from '../../base/plain-value.js';
-import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
-import { causeOf } from '../../tools/read/change-facts.js';
-import type { OriginalChange } from '../../tools/sources/change-origins.js';
+import {
+  areSameBytes,
+  type MarkedKeyValue,
+  type MarkedValue,
+} from '../../tools/decoding/secret-value.js';
+import { causeOf, type MarkedChange } from '../../tools/read/change-facts.js';
 import type { RequestOrigin } from '../../tools/sources/source.js';
 import { causeMembers, causeWords } from './fact-words.js';
 import { leaseId } from './go-text.js';
@@ -35,7 +38,7 @@ export interface ChangeTextOptions extends ShownOptions {
  * Describes a change of a key in one line, followed by an indented diff of its value. The line is
  * like `revision 7 /app/a: version 2, 5 bytes (+1), by alice`.
  */
-export function changeText(change: OriginalChange, options: ChangeTextOptions): string {
+export function changeText(change: MarkedChange, options: ChangeTextOptions): string {
   const { isDelete, keyValue, previous, gap } = change;
   const name = options.showsKey ? ` ${shownKey(keyValue.key)}` : '';
   const facts = isDelete ? [`deleted${causeText(change)}`] : putFacts(keyValue, previous);
@@ -50,7 +53,7 @@ export function changeText(change: OriginalChange, options: ChangeTextOptions): 
 
 /** Returns the indented lines of the diff below a change. */
 export function diffLines(
-  { isDelete, keyValue, previous }: OriginalChange,
+  { isDelete, keyValue, previous }: MarkedChange,
   options: ShownOptions,
 ): string[] {
   const lines = contentDiff(previous, isDelete ? undefined : keyValue, options);
@@ -58,13 +61,13 @@ export function diffLines(
 }
 
 /** Describes a put, for example `version 3`, `12 bytes (+2)` and the key's lease. */
-function putFacts(keyValue: KeyValue, previous: KeyValue | undefined): string[] {
+function putFacts(keyValue: MarkedKeyValue, previous: MarkedKeyValue | undefined): string[] {
   const facts = [versionText(keyValue.version), sizeText(keyValue, previous)];
   if (keyValue.lease !== 0n) facts.push(`lease ${leaseId(keyValue.lease)}`);
   return facts;
 }
 
-export function sizeText({ value }: KeyValue, previous: KeyValue | undefined): string {
+export function sizeText({ value }: MarkedKeyValue, previous: MarkedKeyValue | undefined): string {
   const size = counted(value.length, 'byte');
   const growth = previous === undefined ? 0 : value.length - previous.value.length;
   return growth === 0 ? size : `${size} (${growth > 0 ? '+' : ''}${growth})`;
@@ -86,16 +89,17 @@ function withoutNeedlessHunkHeader(lines: readonly string[]): readonly string[] 
 
 /** Returns the lines of a unified diff between the shown values of a key. */
 export function contentDiff(
-  before: KeyValue | undefined,
-  after: KeyValue | undefined,
+  before: MarkedKeyValue | undefined,
+  after: MarkedKeyValue | undefined,
   decoding: ShownOptions,
 ): string[] {
-  const textOf = (keyValue: KeyValue | undefined, earlier?: Buffer) =>
+  const textOf = (keyValue: MarkedKeyValue | undefined, earlier?: MarkedValue) =>
     keyValue && shownValue(keyValue.key, keyValue.value, 'auto', { ...decoding, earlier });
   const lines = valueDiff(textOf(before), textOf(after, before?.value));
   // Two different values can look the same if they differ only in what is left out, such as a
   // Kubernetes object's `managedFields`.
-  const isHidden = lines.length === 0 && before && after && !before.value.equals(after.value);
+  const isHidden =
+    lines.length === 0 && before && after && !areSameBytes(before.value, after.value);
   return isHidden ? ['the value changed in parts that are not shown'] : lines;
 }
 
@@ -105,7 +109,7 @@ export function contentDiff(
  * @param more further fields for the end of the record
  */
 export function changeRecord(
-  change: OriginalChange,
+  change: MarkedChange,
   format: RecordFormat,
   decoding: DecodeOptions,
   more: Members = [],
@@ -128,7 +132,7 @@ export function changeRecord(
 const isKey = (name: string): boolean => name === 'key' || name === 'key_encoding';
 
 /** Says why a key was deleted, if its request did not name it: with its lease, or with a range. */
-function causeText(change: OriginalChange): string {
+function causeText(change: MarkedChange): string {
   const cause = causeOf(change);
   if (cause === undefined || cause.kind === 'request') return '';
   return `${cause.kind === 'lease' ? ' when its' : ''} ${causeWords(cause)}`;

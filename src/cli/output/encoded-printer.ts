@@ -1,3 +1,4 @@
+import { extendDecoding } from '../decoding/decode-flags.js';
 import type { ByteOptions } from './encoding-flags.js';
 import { shownKey, shownValue } from './shown-value.js';
 import { SimplePrinter } from './simple-printer.js';
@@ -8,7 +9,9 @@ export class EncodedPrinter extends SimplePrinter {
 
   constructor(options: ByteOptions) {
     super(false);
-    this.#options = options;
+    // Whoever chooses an encoding for the values asks for their stored bytes.
+    const showSecrets = options.showSecrets === true || options.valueEncoding !== 'auto';
+    this.#options = extendDecoding(options, { showSecrets });
   }
 
   protected override key(key: Buffer): Buffer {

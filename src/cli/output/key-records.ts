@@ -9,6 +9,7 @@ import { type PlainObject, plainJson, plainObject } from '../../base/plain-value
 import { toYaml } from '../../base/yaml.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import type { MarkedKeyValue } from '../../tools/decoding/secret-value.js';
 import { DEFAULT_BYTE_OPTIONS } from './encoding-flags.js';
 import { type FieldOptions, keyValueFields, type Members } from './record-fields.js';
 
@@ -26,18 +27,19 @@ const AS_BASE64: FieldOptions = { ...READABLE, keyEncoding: 'base64', valueEncod
 
 /**
  * Returns the record fields for a key with its value, revisions and lease. The command `import` can
- * read the JSON forms back.
+ * read the JSON forms back, unless they have left out a Secret.
  */
 export function recordFields(
-  keyValue: KeyValue,
+  keyValue: MarkedKeyValue,
   format: RecordFormat,
   decoding: DecodeOptions = {},
 ): Members {
-  if (format === 'jsonl') return keyValueFields(keyValue, READABLE);
+  const { showSecrets } = decoding;
+  if (format === 'jsonl') return keyValueFields(keyValue, { ...READABLE, showSecrets });
   if (format === 'yaml') {
     return keyValueFields(keyValue, { ...READABLE, decodesValues: true, ...decoding });
   }
-  return keyValueFields(keyValue, AS_BASE64).map(([name, value]) =>
+  return keyValueFields(keyValue, { ...AS_BASE64, showSecrets }).map(([name, value]) =>
     name === 'lease' ? [name, keyValue.lease] : [name, value],
   );
 }
@@ -55,9 +57,9 @@ export function keyFields(key: Buffer, format: RecordFormat): Members {
   return recordFields(keyValue, format).filter(([name]) => name.startsWith('key'));
 }
 
-/** Encodes a key as a line of JSON, without the newline. */
+/** Encodes a key whole, even a Secret, as a line of JSON without the newline. For undo files. */
 export function encodeRecord(keyValue: KeyValue, format: 'json' | 'jsonl' = 'jsonl'): string {
-  return plainJson(plainObject(recordFields(keyValue, format)));
+  return plainJson(plainObject(recordFields(keyValue, format, { showSecrets: true })));
 }
 
 /** Returns a record as a line or a document. */

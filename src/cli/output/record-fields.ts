@@ -12,11 +12,19 @@ import {
   type PlainValue,
   plainObject,
 } from '../../base/plain-value.js';
-import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { decodeValue } from '../../tools/decoding/decode-value.js';
+import {
+  HIDDEN_ENCODING,
+  type MarkedKeyValue,
+  type MarkedValue,
+  SecretValue,
+  shownBytes,
+  shownContent,
+} from '../../tools/decoding/secret-value.js';
 import type { ByteEncoding, ByteOptions } from './encoding-flags.js';
 import { leaseId } from './go-text.js';
 import { plainText } from './shown-value.js';
+
+const AS_STORED = { showSecrets: true };
 
 /** The fields of a record as pairs of name and value, in the order in which they are printed. */
 export type Members = readonly (readonly [string, PlainValue])[];
@@ -30,6 +38,11 @@ export interface FieldOptions extends ByteOptions {
   readonly hasEscapes: boolean;
   /** Whether Kubernetes values are decoded. */
   readonly decodesValues: boolean;
+  /**
+   * Whether the user has asked for the values themselves, as with `get`. A Secret that is not
+   * decoded is then written as it is stored. In a report, it is left out.
+   */
+  readonly isExport?: boolean | undefined;
 }
 
 /**
@@ -37,7 +50,11 @@ export interface FieldOptions extends ByteOptions {
  * @param prefix the start of each field's name: `prev_` for the earlier state of a key. The field
  *   `key` is then left out, because the record has it already.
  */
-export function keyValueFields(keyValue: KeyValue, options: FieldOptions, prefix = ''): Members {
+export function keyValueFields(
+  keyValue: MarkedKeyValue,
+  options: FieldOptions,
+  prefix = '',
+): Members {
   const { key, value, createRevision, modRevision, version, lease } = keyValue;
   // The event of a deletion has only the key and its revision, so its version is 0. That alone does
   // not prove a deletion: a put that was read from a write-ahead log may have an unknown version,
@@ -78,12 +95,19 @@ function bytesField(
   ];
 }
 
-function valueField(name: string, key: Buffer, value: Buffer, options: FieldOptions): Members {
-  const { valueEncoding, decodesValues } = options;
-  const decoded =
-    decodesValues && valueEncoding === 'auto' ? decodeValue(key, value, options) : undefined;
-  if (decoded === undefined) return bytesField(name, value, valueEncoding, options);
-  const { object, damage, notDecrypted } = decoded;
+function valueField(name: string, key: Buffer, value: MarkedValue, options: FieldOptions): Members {
+  const { valueEncoding, decodesValues, isExport } = options;
+  const shown =
+    decodesValues && valueEncoding === 'auto'
+      ? shownContent(key, value, options)
+      : shownBytes(key, value, isExport ? AS_STORED : options);
+  if (Buffer.isBuffer(shown)) return bytesField(name, shown, valueEncoding, options);
+  if (shown instanceof SecretValue)
+    return [
+      [name, shown.placeholder],
+      [`${name}_encoding`, HIDDEN_ENCODING],
+    ];
+  const { object, damage, notDecrypted } = shown;
   return [
     [name, object],
     ...(damage === undefined ? [] : [[`${name}_damage`, damage] as const]),

@@ -58,7 +58,7 @@ abstract class RecordPrinter extends JsonPrinter {
 
   constructor(options: FieldOptions) {
     super(false);
-    this.#options = options;
+    this.#options = extendDecoding(options, { isExport: true });
   }
 
   protected abstract recordOutput(records: Iterable<PlainObject>): Output;

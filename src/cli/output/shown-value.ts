@@ -1,10 +1,15 @@
 /** Turns a stored value into text for people, and decodes it if it is a Kubernetes object. */
 
-import { asBuffer } from '../../base/bytes.js';
 import { quoteGo } from '../../base/go-format.js';
 import { plainText, shownKey } from '../../base/shown-key.js';
-import { type DecodeOptions, decodeValue } from '../../tools/decoding/decode-value.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { objectDocument, withoutBookkeeping } from '../../tools/decoding/object-document.js';
+import {
+  type MarkedValue,
+  SecretValue,
+  shownBytes,
+  shownContent,
+} from '../../tools/decoding/secret-value.js';
 import type { ByteEncoding } from './encoding-flags.js';
 
 export { plainText, shownKey };
@@ -24,22 +29,21 @@ export interface ShownOptions extends DecodeOptions {
  */
 export function shownValue(
   key: Uint8Array,
-  value: Uint8Array,
+  value: MarkedValue,
   encoding: ByteEncoding = 'auto',
   options: ShownOptions = {},
 ): string {
-  const bytes = asBuffer(value);
-  if (encoding === 'hex' || encoding === 'base64') return bytes.toString(encoding);
-  if (encoding === 'auto') {
-    const decoded = decodeValue(key, bytes, options);
-    if (decoded !== undefined) {
-      const document = objectDocument(
-        options.hidesBookkeeping ? withoutBookkeeping(decoded) : decoded,
-      );
-      // The document ends with a line break.
-      return document.slice(0, -1);
-    }
+  const bytes =
+    encoding === 'auto' ? shownContent(key, value, options) : shownBytes(key, value, options);
+  if (bytes instanceof SecretValue) return bytes.placeholder;
+  if (!Buffer.isBuffer(bytes)) {
+    // The document ends with a line break.
+    return objectDocument(options.hidesBookkeeping ? withoutBookkeeping(bytes) : bytes).slice(
+      0,
+      -1,
+    );
   }
+  if (encoding === 'hex' || encoding === 'base64') return bytes.toString(encoding);
   const text = plainText(bytes);
   if (text !== undefined) return text;
   return encoding === 'auto' ? bytes.toString('base64') : quoteGo(bytes);

@@ -1,7 +1,7 @@
-import { plainText, shownText } from '../../base/shown-key.js';
-import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { shownText } from '../../base/shown-key.js';
+import { type MarkedKeyValue, textOf } from '../../tools/decoding/secret-value.js';
+import type { MarkedChange } from '../../tools/read/change-facts.js';
 import type { ChangeSummary } from '../../tools/read/describe-change.js';
-import type { OriginalChange } from '../../tools/sources/change-origins.js';
 import { diffLines, sizeText } from '../output/change-text.js';
 import { factWords } from '../output/fact-words.js';
 import type { ShownOptions } from '../output/shown-value.js';
@@ -33,7 +33,7 @@ export class ChangeTable {
   }
 
   /** Widens the columns for a change, and returns the function that formats it later. */
-  add(change: OriginalChange, summary: ChangeSummary): () => string {
+  add(change: MarkedChange, summary: ChangeSummary): () => string {
     const { revision, time, user } = summary;
     const cells = [
       `${revision}`,
@@ -55,7 +55,7 @@ export class ChangeTable {
     return `${this.#options.style.colours.bold(heading)}\n`;
   }
 
-  #row(cells: readonly string[], change: OriginalChange, summary: ChangeSummary): string {
+  #row(cells: readonly string[], change: MarkedChange, summary: ChangeSummary): string {
     const { style, decoding, showsDiffs } = this.#options;
     const { isDelete, keyValue, previous } = change;
     const { action, facts, fields, manager, gap } = summary;
@@ -92,8 +92,8 @@ export class ChangeTable {
   }
 }
 
-function isShort(keyValue: KeyValue | undefined): boolean {
+function isShort(keyValue: MarkedKeyValue | undefined): boolean {
   if (keyValue === undefined) return true;
   const { value } = keyValue;
-  return value.length <= SHOWN_CHARACTERS && plainText(value)?.includes('\n') === false;
+  return value.length <= SHOWN_CHARACTERS && textOf(value)?.includes('\n') === false;
 }

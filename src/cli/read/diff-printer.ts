@@ -1,13 +1,12 @@
 import { type PlainObject, plainObject } from '../../base/plain-value.js';
 import { type Colours, coloursFor } from '../../base/platform/colours.js';
-import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
-import type { DiffSummary } from '../../tools/read/diff-question.js';
-import type { ContentDifference } from '../../tools/sources/source-diff.js';
+import type { MarkedKeyValue } from '../../tools/decoding/secret-value.js';
+import type { DiffSummary, MarkedDifference } from '../../tools/read/diff-question.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { contentDiff } from '../output/change-text.js';
 import { leaseId } from '../output/go-text.js';
-import { type RecordFormat, recordFields, recordText } from '../output/key-records.js';
+import { keyFields, type RecordFormat, recordFields, recordText } from '../output/key-records.js';
 import { mapped, writeOutput } from '../output/output.js';
 import { type ShownOptions, shownKey } from '../output/shown-value.js';
 import type { AnswerPrinter } from '../sources/open-keys.js';
@@ -27,10 +26,10 @@ interface DiffPrinterOptions {
  */
 export function diffPrinter(
   options: DiffPrinterOptions,
-): AnswerPrinter<readonly ContentDifference[], DiffSummary> {
+): AnswerPrinter<readonly MarkedDifference[], DiffSummary> {
   const { terminal, format, decoding, isSummary } = options;
   const colours = coloursFor(terminal.outIsTerminal, terminal.environment);
-  const lineOf = (difference: ContentDifference): string =>
+  const lineOf = (difference: MarkedDifference): string =>
     format === undefined
       ? textOf(difference, isSummary, decoding, colours)
       : differenceRecord(difference, format, decoding);
@@ -54,7 +53,7 @@ function coloured(line: string, { green, red, yellow, cyan }: Colours): string {
 }
 
 function textOf(
-  difference: ContentDifference,
+  difference: MarkedDifference,
   isSummary: boolean,
   decoding: ShownOptions,
   colours: Colours,
@@ -63,32 +62,31 @@ function textOf(
   const key = shownKey(difference.key);
   const facts = [before, after].flatMap((keyValue) => (keyValue ? [factsOf(keyValue)] : []));
   if (isSummary) return `${coloured(`${SIGNS[kind]} ${key} (${facts.join(' -> ')})`, colours)}\n`;
-  const nameOf = (keyValue: KeyValue | undefined) =>
+  const nameOf = (keyValue: MarkedKeyValue | undefined) =>
     keyValue === undefined ? '/dev/null' : `${key}\t${factsOf(keyValue)}`;
   const lines = contentDiff(before, after, decoding);
   const names = colours.bold(`--- ${nameOf(before)}\n+++ ${nameOf(after)}`);
   return `${[names, ...lines.map((line) => coloured(line, colours))].join('\n')}\n`;
 }
 
-function factsOf({ modRevision, version, value, lease }: KeyValue): string {
+function factsOf({ modRevision, version, value, lease }: MarkedKeyValue): string {
   const attached = lease === 0n ? '' : `, lease ${leaseId(lease)}`;
   return `revision ${modRevision}, version ${version}, ${value.length} bytes${attached}`;
 }
 
 function differenceRecord(
-  difference: ContentDifference,
+  difference: MarkedDifference,
   format: RecordFormat,
   decoding: DecodeOptions,
 ): string {
   const { kind, before, after } = difference;
-  const sideOf = (keyValue: KeyValue): PlainObject => {
+  const sideOf = (keyValue: MarkedKeyValue): PlainObject => {
     const fields = recordFields(keyValue, format, { ...decoding, earlier: before?.value });
     return plainObject(fields.filter(([name]) => !name.startsWith('key')));
   };
-  const named = before ?? after;
   const record = plainObject([
     ['kind', kind],
-    ...(named ? recordFields(named, format).filter(([name]) => name.startsWith('key')) : []),
+    ...keyFields(difference.key, format),
     ...(before ? [['before', sideOf(before)] as const] : []),
     ...(after ? [['after', sideOf(after)] as const] : []),
   ]);

@@ -1,9 +1,9 @@
 import { shellWord } from '../../base/shell-word.js';
 import { recordedRelease } from '../../tools/decoding/content-match.js';
 import { routineOfKey } from '../../tools/decoding/routine-changes.js';
+import type { MarkedChange } from '../../tools/read/change-facts.js';
 import { type ChangeSummary, describeChange } from '../../tools/read/describe-change.js';
 import type { HistoryBatch } from '../../tools/read/history-question.js';
-import type { OriginalChange } from '../../tools/sources/change-origins.js';
 import { boundsText } from '../../tools/sources/time/choose-revision.js';
 import { isExact } from '../../tools/sources/time/chronology.js';
 import { changeRecord, changeText } from '../output/change-text.js';
@@ -92,7 +92,7 @@ export class TimedView {
     });
   }
 
-  #textOf(change: OriginalChange, summary: ChangeSummary): string {
+  #textOf(change: MarkedChange, summary: ChangeSummary): string {
     const { decoding, layout, showsKey, style } = this.#options;
     if (layout === 'lines') return this.#lines.line(summary, style);
     const { time } = summary;

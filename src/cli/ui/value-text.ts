@@ -3,6 +3,7 @@ import { plainText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../../tools/decoding/decode-value.js';
 import { objectDocument, withoutBookkeeping } from '../../tools/decoding/object-document.js';
+import { shownContent } from '../../tools/decoding/secret-value.js';
 import { valueDiff } from '../output/value-diff.js';
 
 /*
@@ -27,12 +28,12 @@ interface TextOptions extends DecodeOptions {
  * Returns a value as printable text. The contents of Secrets are hidden unless `options` say so.
  */
 function valueText({ key, value }: KeyValue, options: TextOptions): string {
-  const decoded = decodeValue(key, value, options);
-  if (decoded === undefined) {
-    const text = plainText(value) ?? withEscapedReturns(value);
-    return text === undefined ? hexDump(value) : indentedJson(text);
+  const shown = shownContent(key, value, options);
+  if (Buffer.isBuffer(shown)) {
+    const text = plainText(shown) ?? withEscapedReturns(shown);
+    return text === undefined ? hexDump(shown) : indentedJson(text);
   }
-  return objectDocument(options.hidesBookkeeping ? withoutBookkeeping(decoded) : decoded);
+  return objectDocument(options.hidesBookkeeping ? withoutBookkeeping(shown) : shown);
 }
 
 /**

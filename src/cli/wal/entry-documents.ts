@@ -1,8 +1,11 @@
 import { readJson } from '../../base/json-value.js';
 import { toYaml } from '../../base/yaml.js';
 import { bytesOf, type DecodedMessage } from '../../protocol/proto/text/message-schema.js';
-import { type DecodeOptions, decodeValue } from '../../tools/decoding/decode-value.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { objectDocument } from '../../tools/decoding/object-document.js';
+import { shownBytes, shownContent } from '../../tools/decoding/secret-value.js';
+import { withValues } from '../../tools/wal/hidden-secrets.js';
+import { v2RequestOf } from '../../tools/wal/v2-requests.js';
 import { DEFAULT_BYTE_OPTIONS } from '../output/encoding-flags.js';
 import type { OutputFormat } from '../output/output-format.js';
 import { readableResult } from '../output/record-fields.js';
@@ -30,7 +33,9 @@ const INDENT = '    ';
 export function documentText(format: OutputFormat, decoding: DecodeOptions): EntryText | undefined {
   if (format === 'k8s') return kubernetesEntryText(decoding);
   if (format === 'yaml') return yamlEntryText(decoding);
-  return format === 'json' ? (entry, content) => entryJson(entry, content).toString() : undefined;
+  return format === 'json'
+    ? (entry, content) => entryJson(entry, content, decoding).toString()
+    : undefined;
 }
 
 /**
@@ -38,7 +43,12 @@ export function documentText(format: OutputFormat, decoding: DecodeOptions): Ent
  * Kubernetes values are decoded.
  */
 export function yamlEntryText(decoding: DecodeOptions): EntryText {
-  return (entry, content) => jsonDocument(entryJson(entry, content).toString(), decoding);
+  return (entry, content) => {
+    // The values of a v3 request must reach the decoder, which hides only the contents of a Secret.
+    const isDecoded = content.kind === 'request' && v2RequestOf(content) === undefined;
+    const json = entryJson(entry, content, isDecoded ? { showSecrets: true } : decoding);
+    return jsonDocument(json.toString(), decoding);
+  };
 }
 
 /**
@@ -68,11 +78,12 @@ export function rowWithObjects(decoding: DecodeOptions, isByRevision: boolean): 
   return (entry, content) => {
     const revision = isByRevision ? entry.outcome?.revision : undefined;
     const marks = revision === undefined ? marksText(entry) : `\trevision ${revision}`;
-    if (content.kind !== 'request') return `${entryRow(entry, content).trimStart()}${marks}`;
+    if (!('request' in content)) return `${entryRow(entry, content).trimStart()}${marks}`;
     const documents: string[] = [];
-    const request = withPutValues(content.request, (key, value) => {
-      const decoded = decodeValue(key, value, decoding);
-      if (decoded === undefined) return value;
+    const request = withValues(content.request, (key, value, isPut) => {
+      if (!isPut) return shownBytes(key, value, decoding);
+      const decoded = shownContent(key, value, decoding);
+      if (Buffer.isBuffer(decoded)) return decoded;
       documents.push(objectDocument(decoded));
       return Buffer.from(`<${decoded.kind || decoded.storage}, ${value.length} bytes>`);
     });
@@ -80,23 +91,6 @@ export function rowWithObjects(decoding: DecodeOptions, isByRevision: boolean): 
     const objects = lines.map((line) => `\n${INDENT}${line}`).join('');
     return `${entryRow(entry, { ...content, request }).trimStart()}${marks}${objects}`;
   };
-}
-
-/** Returns a copy of a request in which the value of each put has been passed through `replace`. */
-function withPutValues(
-  message: DecodedMessage,
-  replace: (key: Buffer, value: Buffer) => Buffer,
-): DecodedMessage {
-  const fields = [...message.values].map(([name, values]) => {
-    const replaced = values.map((value) => {
-      if (typeof value !== 'object' || Buffer.isBuffer(value)) return value;
-      if (!PUT_FIELDS.has(name)) return withPutValues(value, replace);
-      const bytes = replace(bytesOf(value, 'key'), bytesOf(value, 'value'));
-      return { ...value, values: new Map(value.values).set('value', [bytes]) };
-    });
-    return [name, replaced] as const;
-  });
-  return { ...message, values: new Map(fields) };
 }
 
 /** Converts a line of `-w json` into a YAML document without a line break at the end. */

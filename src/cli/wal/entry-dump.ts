@@ -1,4 +1,5 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { decodeEntryContent, type EntryContent } from '../../tools/wal/decode-entry.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
@@ -13,6 +14,7 @@ interface EntryDumpOptions {
   readonly terminal: Terminal;
   readonly write: (content: string | Uint8Array) => Promise<void>;
   readonly asJson: boolean;
+  readonly decoding: DecodeOptions;
   /** Returns an entry as text without a line break at its end, or undefined to leave it out. */
   readonly entryText: (entry: ShownEntry, content: EntryContent) => Line | undefined;
 }
@@ -78,7 +80,7 @@ export class EntryDump {
       await this.#addBytes(`${entryRow(entry, content)}\t${status}\t${data}${marksText(entry)}`);
       return;
     }
-    const json = entryJson(entry, content)
+    const json = entryJson(entry, content, this.#options.decoding)
       .requiredString('decoder_status', status)
       .requiredString('decoded_data', data);
     await this.#addBytes(json.toString());

@@ -9,7 +9,10 @@ import {
   numberOf,
 } from '../../protocol/proto/text/message-schema.js';
 import { CONF_CHANGE } from '../../protocol/proto/text/request-schemas.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import { HIDDEN_ENCODING, type MarkedValue } from '../../tools/decoding/secret-value.js';
 import { decodeEntryContent, type EntryContent } from '../../tools/wal/decode-entry.js';
+import { shownData, withoutSecrets } from '../../tools/wal/hidden-secrets.js';
 import { v2WriteOf } from '../../tools/wal/v2-requests.js';
 import { JsonObject, jsonBytes } from '../output/go-json.js';
 import type { Line } from './line-batch.js';
@@ -134,9 +137,16 @@ function changeMethod(change: DecodedMessage): string {
   return (Array.isArray(names) ? names[Number(type)] : undefined) ?? String(type);
 }
 
-/** Formats an entry as a JSON object, to which the output of a stream decoder can be added. */
-export function entryJson(entry: ShownEntry, content: EntryContent): JsonObject {
-  const json = contentJson(entry, content);
+/**
+ * Formats an entry as a JSON object, to which the output of a stream decoder can be added.
+ * Kubernetes Secrets are left out, unless `options` ask for them.
+ */
+export function entryJson(
+  entry: ShownEntry,
+  content: EntryContent,
+  options: DecodeOptions = {},
+): JsonObject {
+  const json = contentJson(entry, withoutSecrets(content, options), options);
   if (entry.isVerified === false) json.requiredBoolean('verified', false);
   if (entry.outcome === undefined) return json;
   const { kind, revision = 0, reason = '', changesKeys, succeeded } = entry.outcome;
@@ -148,7 +158,11 @@ export function entryJson(entry: ShownEntry, content: EntryContent): JsonObject 
     .message('succeeded', succeeded, String);
 }
 
-function contentJson(entry: EntryFields, content: EntryContent): JsonObject {
+function contentJson(
+  entry: EntryFields,
+  content: EntryContent,
+  options: DecodeOptions,
+): JsonObject {
   const { term, index } = entry;
   const json = new JsonObject()
     .requiredString('record', 'entry')
@@ -165,11 +179,14 @@ function contentJson(entry: EntryFields, content: EntryContent): JsonObject {
     case 'conf':
       return addChange(json.requiredString('type', 'conf'), entry, content.change);
     default:
-      return json
-        .requiredString('type', content.kind === 'conf2' ? 'conf' : 'norm')
-        .requiredString('kind', 'unknown')
-        .raw('data', jsonBytes(entry.data));
+      json.requiredString('type', content.kind === 'conf2' ? 'conf' : 'norm');
+      return addData(json.requiredString('kind', 'unknown'), shownData(entry.data, options));
   }
+}
+
+function addData(json: JsonObject, data: MarkedValue): JsonObject {
+  if (Buffer.isBuffer(data)) return json.raw('data', jsonBytes(data));
+  return json.string('data', data.placeholder).string('data_encoding', HIDDEN_ENCODING);
 }
 
 /**

@@ -89,7 +89,8 @@ export function rawJson(record: ScannedRecord, startIndex: bigint): string | und
 
 function entryContentJson(data: Buffer): string {
   const entry = decodeEntry(data);
-  return entryJson(entry, decodeEntryContent(entry)).toString();
+  // `--raw` asks for the records as they are stored.
+  return entryJson(entry, decodeEntryContent(entry), { showSecrets: true }).toString();
 }
 
 function isBelow(message: DecodedMessage, field: string | undefined, startIndex: bigint): boolean {

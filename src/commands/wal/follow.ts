@@ -2,6 +2,7 @@ import { valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { requireNoShortfall } from '../../base/shortfall.js';
+import { DECODE_FLAGS, decodeOptions } from '../../cli/decoding/decode-flags.js';
 import { badArguments } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -34,6 +35,7 @@ const FLAGS = {
   full: VIEW_FLAGS.full,
   fields: VIEW_FLAGS.fields,
   ...EVENTS_FLAG,
+  'show-secrets': DECODE_FLAGS['show-secrets'],
 };
 
 /** `wal follow`, which only etcdkit has: prints a write-ahead log as it grows. */
@@ -65,10 +67,11 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
     let damaged = 0;
     const lines = new LineBatch((content) => this.write(content));
     const isMatch = searchFilter(search);
+    const decoding = await decodeOptions(flags);
     const printJson = (entry: ShownEntry, millis?: number): Promise<void> | undefined => {
       const content = decodeEntryContent(entry);
       if (!isMatch(content)) return undefined;
-      const json = entryJson(entry, content);
+      const json = entryJson(entry, content, decoding);
       if (millis !== undefined) json.requiredString('time', new Date(millis).toISOString());
       return lines.add(json.toString());
     };
@@ -113,6 +116,15 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
     }
     const { followedEntries } = await import('../../cli/wal/view/followed-entries.js');
     const write = (content: string | Uint8Array) => this.write(content);
-    return followedEntries(path, { terminal, write, search, from, onlyEvents, listsFields });
+    const decoding = await decodeOptions(input.flags);
+    return followedEntries(path, {
+      terminal,
+      write,
+      search,
+      from,
+      onlyEvents,
+      listsFields,
+      decoding,
+    });
   }
 }

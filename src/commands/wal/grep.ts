@@ -112,7 +112,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
       const reading = { ...flags, onRecord: grep.onRecord };
       await withLog(terminal, write, paths, reading, async (log, display) => {
         const output = { terminal, write: display.write, listsFields: flags.fields };
-        const dump = new EntryDump({ ...output, asJson: format === 'json', entryText });
+        const dump = new EntryDump({ ...output, asJson: format === 'json', entryText, decoding });
         const { count, limits, objects } = await grep
           .run(nodeFs, log, {
             decoding,

@@ -1,6 +1,7 @@
-import { startsWith } from '../../base/bytes.js';
+import { asBuffer, startsWith } from '../../base/bytes.js';
 import { readJson } from '../../base/json-value.js';
 import { isPlainObject, type PlainObject, plainObject } from '../../base/plain-value.js';
+import { Secret } from '../../base/secret.js';
 import { CBOR_MAGIC, readCbor } from './cbor-value.js';
 import {
   type DecryptionKeys,
@@ -9,7 +10,7 @@ import {
   lackOfKeys,
 } from './encrypted-value.js';
 import { typeOfKind } from './schema.js';
-import { withoutContents } from './secrets.js';
+import { hasMisplacedFields, openText, withoutContents } from './secrets.js';
 import { typedMessage } from './typed-message.js';
 import { untypedMessage } from './untyped-message.js';
 import { Damage, lastBytes, readFields } from './wire-fields.js';
@@ -24,6 +25,7 @@ const OPENING_BRACE = 0x7b;
 const FIRST_BYTES = [PROTOBUF_MAGIC[0], CBOR_MAGIC[0], OPENING_BRACE];
 /** The end of the keys under which Kubernetes stores Secrets: `secrets/NAMESPACE/NAME`. */
 const SECRET_KEY = /(^|\/)secrets\/[^/]+\/[^/]+$/;
+const SECRETS_DIRECTORY = Buffer.from('secrets/');
 
 export interface DecodeOptions {
   /** Include the contents of Secrets. By default only their sizes are shown. */
@@ -32,7 +34,7 @@ export interface DecodeOptions {
    * An earlier value of the key, for a diff. The contents of a Secret are hidden, so those that
    * differ from the earlier value are marked: `<hidden, 12 bytes, changed>`.
    */
-  readonly earlier?: Buffer | undefined;
+  readonly earlier?: Buffer | Secret<Buffer> | undefined;
   /** The keys of the API server's EncryptionConfiguration. */
   readonly decryption?: DecryptionKeys | undefined;
   /**
@@ -58,6 +60,8 @@ export interface DecodedValue {
   readonly object: PlainObject;
   /** What is wrong with a damaged value, and where: `truncated field at byte 120`. */
   readonly damage?: string | undefined;
+  /** Set for a Secret in which damage has put one field in the place of another. */
+  readonly isScrambled?: true;
   /** How the value is encrypted, whether or not it was decrypted. */
   readonly encryption?: Encryption | undefined;
   /** Why an encrypted value was not decrypted. Names from the value are escaped. */
@@ -67,7 +71,8 @@ export interface DecodedValue {
 /**
  * Decodes a value that a Kubernetes API server stored: a built-in type, a custom resource or an
  * encrypted value. Damaged values are decoded as far as possible. Returns undefined for all other
- * values.
+ * values. Code that prints a value calls `shownContent`, which also hides a Secret that cannot be
+ * decoded.
  * @param key the value's key, used to recognize a Secret whose kind cannot be read
  */
 export function decodeValue(
@@ -84,9 +89,14 @@ export function decodeValue(
       : decodeEncrypted(key, value, encryption, options, hasSecretKey);
   if (decoded === undefined || options.showSecrets === true) return decoded;
   if (!isSecret(key, decoded)) return decoded;
-  const earlier =
-    options.earlier && decodeValue(key, options.earlier, { ...options, showSecrets: true });
-  return { ...decoded, object: withoutContents(decoded.object, earlier?.object) };
+  const before = options.earlier instanceof Secret ? options.earlier.reveal() : options.earlier;
+  const earlier = before && decodeValue(key, before, { ...options, showSecrets: true });
+  return {
+    ...decoded,
+    apiVersion: openText(decoded.apiVersion),
+    kind: openText(decoded.kind),
+    object: withoutContents(decoded.object, earlier?.object, decoded.isScrambled),
+  };
 }
 
 /** Whether the contents of a value are hidden without `showSecrets`. */
@@ -94,8 +104,9 @@ export function isSecret(key: Uint8Array, { kind, storage }: DecodedValue): bool
   return storage !== 'encrypted' && (kind === 'Secret' || isSecretKey(key));
 }
 
-function isSecretKey(key: Uint8Array): boolean {
-  return SECRET_KEY.test(Buffer.from(key).toString('latin1'));
+export function isSecretKey(key: Uint8Array): boolean {
+  const bytes = asBuffer(key);
+  return bytes.includes(SECRETS_DIRECTORY) && SECRET_KEY.test(bytes.toString('latin1'));
 }
 
 function decode(
@@ -130,7 +141,9 @@ function decodeEnvelope(value: Buffer, { onUnknownField }: DecodeOptions): Decod
     ['apiVersion', apiVersion],
     ...Object.entries(content),
   ]);
-  return { storage: 'protobuf', apiVersion, kind, object, damage: damage.text };
+  const decoded = { storage: 'protobuf', apiVersion, kind, object, damage: damage.text } as const;
+  const isScrambled = kind === 'Secret' && type !== undefined && hasMisplacedFields(raw);
+  return isScrambled ? { ...decoded, isScrambled } : decoded;
 }
 
 /**

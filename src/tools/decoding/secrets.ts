@@ -1,11 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
+  isPlainList,
   isPlainObject,
   type PlainObject,
   type PlainValue,
   plainObject,
 } from '../../base/plain-value.js';
 import { objectAt, valueAt } from './object-fields.js';
+import { Damage, lastBytes, readFields } from './wire-fields.js';
 
 /*
  * Hides the contents of Kubernetes Secrets in decoded objects, unless `--show-secrets` is given. It
@@ -47,12 +49,57 @@ const OPEN_ANNOTATIONS = [
  * length, such as a user name, are ignored, because they may appear there by chance.
  */
 const MIN_COPY_LENGTH = 8;
+/**
+ * One wrong length in a damaged value makes a name swallow the fields after it, or puts the data in
+ * its place. Such a text has the control characters with which protobuf begins a field, which no
+ * name has.
+ */
+const SWALLOWED = /\p{Cc}/u;
+/** The numbers of protobuf fields: those of a Secret, of its metadata, and of an entry of a map. */
+const [METADATA, DATA] = [1, 2];
+const [NAME, GENERATE_NAME, LABELS, ANNOTATIONS] = [1, 2, 11, 12];
+const ENTRY_NAME = 1;
+const PLACEHOLDER = /^<hidden(?:, \d+ bytes)?(?:, changed)?>$/;
+
+/** Whether a value is what stands in the place of a hidden one. */
+export function isPlaceholder(value: PlainValue): boolean {
+  return typeof value === 'string' && PLACEHOLDER.test(value);
+}
+
+/**
+ * Whether a field of a Secret's protobuf occurs twice, although an API server writes it once. The
+ * number of another field is then damaged, and its contents are read as a name.
+ */
+export function hasMisplacedFields(secret: Buffer): boolean {
+  const fieldsOf = (bytes: Buffer) => readFields(bytes, new Damage(bytes));
+  const repeats = (fields: ReturnType<typeof fieldsOf>, number: number): boolean =>
+    (fields.get(number)?.length ?? 0) > 1;
+  const top = fieldsOf(secret);
+  const metadata = fieldsOf(lastBytes(top.get(METADATA)));
+  const entries = [top.get(DATA), metadata.get(LABELS), metadata.get(ANNOTATIONS)].flat();
+  return (
+    repeats(top, METADATA) ||
+    repeats(metadata, NAME) ||
+    repeats(metadata, GENERATE_NAME) ||
+    entries.some((entry) => Buffer.isBuffer(entry) && repeats(fieldsOf(entry), ENTRY_NAME))
+  );
+}
+
+/** Returns a name from a Secret, unless damage may have moved contents into it. */
+export function openText(text: string): string {
+  return SWALLOWED.test(text) ? `<hidden, ${Buffer.byteLength(text)} bytes>` : text;
+}
 
 /**
  * Returns a Secret with all that may be secret replaced by its size.
  * @param earlier an earlier version, not hidden. Values that differ from it are marked as changed.
+ * @param hidesNames whether even the metadata and the names of the entries are hidden
  */
-export function withoutContents(secret: PlainObject, earlier?: PlainObject): PlainObject {
+export function withoutContents(
+  secret: PlainObject,
+  earlier?: PlainObject,
+  hidesNames = false,
+): PlainObject {
   const hidden = (...path: string[]): string => {
     const [value, before] = [valueAt(secret, ...path), valueAt(earlier, ...path)];
     const encoding = path[0] === 'data' ? 'base64' : 'utf8';
@@ -73,12 +120,26 @@ export function withoutContents(secret: PlainObject, earlier?: PlainObject): Pla
       return isOpen && !isCopy(text) ? text : hidden('metadata', field, name);
     });
   };
-  return mapped(secret, (field, value) => {
+  const shown = mapped(secret, (field, value) => {
     if (OPEN_FIELDS.has(field)) return value;
-    if (!isPlainObject(value)) return hidden(field);
+    if (hidesNames || !isPlainObject(value)) return hidden(field);
     if (field === 'metadata') return mapped(value, metadataField);
     return DATA_FIELDS.has(field) ? mapped(value, (name) => hidden(field, name)) : hidden(field);
   });
+  return withOpenTexts(shown) as PlainObject;
+}
+
+/** @param isInList whether the value is an item of a list, such as an owner reference */
+function withOpenTexts(value: PlainValue, isInList = false): PlainValue {
+  if (typeof value === 'string') return openText(value);
+  if (isPlainList(value)) return value.map((item) => withOpenTexts(item, true));
+  if (!isPlainObject(value)) return value;
+  // A field that has only a number is one that the schema lacks, so it may hold anything.
+  const shown = (name: string, member: PlainValue): PlainValue =>
+    isInList && /^\d+$/.test(name) ? '<hidden>' : withOpenTexts(member);
+  return plainObject(
+    Object.entries(value).map(([name, member]) => [openText(name), shown(name, member)]),
+  );
 }
 
 /** Returns the entries of a Secret, as text and in base64. */

@@ -3,6 +3,8 @@ import type { OperationOptions } from '../../base/operation.js';
 import { requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { revealed } from '../decoding/secret-value.js';
+import { revealedChange } from '../read/change-facts.js';
 import { diffQuestion } from '../read/diff-question.js';
 import { historyQuestion } from '../read/history-question.js';
 import { read } from '../read/read.js';
@@ -78,7 +80,7 @@ export async function* history(
       historyQuestion({ range, from, to: revision, signal, onProgress }),
     );
     for await (const { changes } of reading) {
-      for (const { isDelete, keyValue, previous: before, gap } of changes) {
+      for (const { isDelete, keyValue, previous: before, gap } of changes.map(revealedChange)) {
         if (gap !== undefined && !netChanges) continue;
         const { key, modRevision } = keyValue;
         const after = isDelete ? undefined : keyValue;
@@ -144,7 +146,11 @@ export async function* diff(
     });
     const reading = read([left.source, right.source], question);
     for await (const batch of reading)
-      yield* batch.map(({ key, before, after }) => ({ key, before, after }));
+      yield* batch.map(({ key, before, after }) => ({
+        key,
+        before: before && revealed(before),
+        after: after && revealed(after),
+      }));
     requireCurrent((await reading.result()).completeness);
   } catch (error) {
     throw exportedError(left.opened.named(right.opened.named(error)), signal);

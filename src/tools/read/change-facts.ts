@@ -1,10 +1,25 @@
 import { keyText } from '../../base/bytes.js';
 import { isWithin, type RangeBounds } from '../../base/range-bounds.js';
-import { plainText } from '../../base/shown-key.js';
+import {
+  areSameBytes,
+  type Marked,
+  type MarkedValue,
+  revealed,
+  textOf,
+} from '../decoding/secret-value.js';
 import type { OriginalChange } from '../sources/change-origins.js';
 
 /** Of a value, the record of a change keeps this many characters. */
 const MAX_VALUE_CHARACTERS = 60;
+
+/** A change as a report gets it: see `secret-value.ts`. */
+export type MarkedChange = Marked<OriginalChange>;
+
+/** Takes the marks off, for code that prints no value. */
+export function revealedChange(change: MarkedChange): OriginalChange {
+  const { keyValue, previous } = change;
+  return { ...change, keyValue: revealed(keyValue), previous: previous && revealed(previous) };
+}
 
 /** Why a key was deleted. Only a write-ahead log shows that. */
 export type DeletionCause =
@@ -26,10 +41,11 @@ export interface ChangeFacts {
   readonly cause: DeletionCause | undefined;
 }
 
-export function changeFacts(change: OriginalChange, isObject: boolean): ChangeFacts {
+export function changeFacts(change: MarkedChange, isObject: boolean): ChangeFacts {
   const { isDelete, keyValue, previous, origin } = change;
   const state = isDelete ? previous : keyValue;
-  const isCompared = !isDelete && previous?.value.equals(keyValue.value) === false;
+  const isCompared =
+    !isDelete && previous !== undefined && !areSameBytes(previous.value, keyValue.value);
   const id = state?.lease ?? 0n;
   return {
     value: state === undefined || isObject || isCompared ? undefined : beginningOf(state.value),
@@ -46,7 +62,7 @@ export function causeOf({
   keyValue,
   origin,
   gap,
-}: OriginalChange): DeletionCause | undefined {
+}: MarkedChange): DeletionCause | undefined {
   if (!isDelete || origin === undefined || gap !== undefined) return undefined;
   const { endedLease, deletedRanges, user } = origin;
   if (endedLease !== undefined) return { kind: 'lease', lease: endedLease, isRevoked: user !== '' };
@@ -54,8 +70,8 @@ export function causeOf({
   return range === undefined ? { kind: 'request' } : { kind: 'range', range };
 }
 
-function beginningOf(value: Buffer): string {
-  const text = plainText(value) ?? `<${value.length} bytes>`;
+function beginningOf(value: MarkedValue): string {
+  const text = textOf(value) ?? `<${value.length} bytes>`;
   if (text.length <= MAX_VALUE_CHARACTERS) return text;
   // Joining makes a copy, whereas a substring would keep all of a large value in memory. The last
   // character is dropped, because it may be half of a surrogate pair.

@@ -4,9 +4,7 @@
  * this summary.
  */
 
-import { plainText } from '../../base/shown-key.js';
-import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { type DecodedValue, type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
+import type { DecodedValue, DecodeOptions } from '../decoding/decode-value.js';
 import { progressOf } from '../decoding/heartbeats.js';
 import {
   HEARTBEATS,
@@ -15,10 +13,15 @@ import {
   userContent,
   writerOf,
 } from '../decoding/routine-changes.js';
-import type { OriginalChange } from '../sources/change-origins.js';
+import {
+  areSameBytes,
+  type MarkedKeyValue,
+  shownObject,
+  textOf,
+} from '../decoding/secret-value.js';
 import type { RevisionSpan } from '../sources/source.js';
 import { type Chronology, narrowed, type TimeBounds } from '../sources/time/chronology.js';
-import { type ChangeFacts, changeFacts } from './change-facts.js';
+import { type ChangeFacts, changeFacts, type MarkedChange } from './change-facts.js';
 import { changedFields, type FieldDifference, fieldText, structureOf } from './changed-fields.js';
 
 /** Maximum number of fields that are listed for one change. */
@@ -89,19 +92,19 @@ export interface DescribeOptions {
 /** The objects that a change has replaced and written; undefined where there is none. */
 type Sides = Readonly<Record<'before' | 'after', DecodedValue | undefined>>;
 
-export function decodedSides(change: OriginalChange, decoding: DecodeOptions = {}): Sides {
+export function decodedSides(change: MarkedChange, decoding: DecodeOptions = {}): Sides {
   const { isDelete, keyValue, previous } = change;
   const { key, value } = keyValue;
   return {
-    before: previous && decodeValue(key, previous.value, decoding),
+    before: previous && shownObject(key, previous.value, decoding),
     after: isDelete
       ? undefined
-      : decodeValue(key, value, { ...decoding, earlier: previous?.value }),
+      : shownObject(key, value, { ...decoding, earlier: previous?.value }),
   };
 }
 
 export function describeChange(
-  change: OriginalChange,
+  change: MarkedChange,
   { chronology, decoding }: DescribeOptions,
   { before, after }: Sides = decodedSides(change, decoding),
 ): ChangeSummary {
@@ -162,7 +165,7 @@ function compareObjects(key: Buffer, { before, after }: Sides): Comparison {
 
 /** Compares two versions of a key that holds no Kubernetes object. */
 function comparePlainValues(
-  { isDelete, keyValue, previous }: OriginalChange,
+  { isDelete, keyValue, previous }: MarkedChange,
   time: TimeBounds,
   chronology: Chronology | undefined,
 ): Comparison {
@@ -183,8 +186,8 @@ function comparePlainValues(
  * other numbers, both are needed.
  */
 function isHeartbeat(
-  before: KeyValue,
-  after: KeyValue,
+  before: MarkedKeyValue,
+  after: MarkedKeyValue,
   time: TimeBounds,
   chronology: Chronology | undefined,
 ): boolean {
@@ -197,22 +200,22 @@ function isHeartbeat(
     (after.version >= MIN_BEATING_VERSIONS &&
       (time.notBefore ?? Infinity) - earlier <= OFTEN.millis);
   if (!isLeased && !changesOften) return false;
-  const [old, current] = [plainText(before.value), plainText(after.value)];
+  const [old, current] = [textOf(before.value), textOf(after.value)];
   const progress = old && current ? progressOf(old, current) : undefined;
   return progress === 'clocks' || (progress === 'counters' && isLeased && changesOften);
 }
 
-function valueDifferences(before: KeyValue, after: KeyValue): FieldDifference[] {
+function valueDifferences(before: MarkedKeyValue, after: MarkedKeyValue): FieldDifference[] {
   const [old, current] = [before, after].map(({ lease }) =>
     lease === 0n ? undefined : BigInt.asUintN(64, lease).toString(16),
   );
   const leases = old === current ? [] : [{ path: LEASE_FIELD, before: old, after: current }];
-  if (before.value.equals(after.value)) return leases;
-  const texts = [plainText(before.value), plainText(after.value)];
+  if (areSameBytes(before.value, after.value)) return leases;
+  const texts = [textOf(before.value), textOf(after.value)];
   const [left, right] = texts.map((text) => (text === undefined ? text : structureOf(text)));
   const fields = left === undefined || right === undefined ? [] : [...changedFields(left, right)];
   if (fields.length > 0) return [...fields, ...leases];
-  const shown = (text: string | undefined, { value }: KeyValue) =>
+  const shown = (text: string | undefined, { value }: MarkedKeyValue) =>
     text ?? `<${value.length} bytes>`;
   return [{ path: '', before: shown(texts[0], before), after: shown(texts[1], after) }, ...leases];
 }

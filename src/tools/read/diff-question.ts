@@ -2,12 +2,14 @@
  * The question behind `diff`: which keys differ between two states? The states may come from one
  * source or from two. `read.ts` explains questions.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { Equality } from '../../base/key-join.js';
 import type { OperationOptions } from '../../base/operation.js';
 import { matchesContent } from '../decoding/content-match.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
+import { type Marked, marked } from '../decoding/secret-value.js';
 import {
   nothingSelected,
   requireKnownKinds,
@@ -48,13 +50,16 @@ interface DiffQuestionOptions extends DiffOptions, Pick<TimeOptions, 'onNotice'>
   readonly after: WantedState;
 }
 
+/** A difference as a report gets it: see `secret-value.ts`. */
+export type MarkedDifference = Marked<ContentDifference>;
+
 /** The number of keys that differ in each way. */
 export type DiffSummary = Readonly<Record<ContentDifference['kind'], number>>;
 
 /** Asks which keys differ between two states. */
 export function diffQuestion(
   options: DiffQuestionOptions,
-): Question<readonly ContentDifference[], DiffSummary> {
+): Question<readonly MarkedDifference[], DiffSummary> {
   const { scope, selection, decoding, onNotice } = options;
   const times = { decoding, registryPrefix: selection?.registryPrefix, onNotice };
   return {
@@ -75,7 +80,11 @@ export function diffQuestion(
       const counts = { added: 0, removed: 0, changed: 0 };
       for await (const batch of diffStates(before, after, options)) {
         for (const { kind } of batch) counts[kind]++;
-        yield batch;
+        yield batch.map((each) => ({
+          ...each,
+          before: each.before && marked(each.before),
+          after: each.after && marked(each.after),
+        }));
       }
       return counts;
     },

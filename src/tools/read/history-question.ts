@@ -3,9 +3,10 @@
  * `history.ts` reads the changes. This file adds their times, and reports the revisions whose
  * changes no source has. `read.ts` explains questions.
  */
+
 import type { Shortfall } from '../../base/shortfall.js';
+import { marked } from '../decoding/secret-value.js';
 import { hasLog, isJoined, obstaclesOf } from '../sources/abilities.js';
-import type { OriginalChange } from '../sources/change-origins.js';
 import { reachBack, spanText } from '../sources/gaps.js';
 import type { Restore } from '../sources/lineage.js';
 import { recentStarts, uncompactedStart } from '../sources/recent-windows.js';
@@ -13,6 +14,7 @@ import { restoresIn, timelineFlags } from '../sources/restores.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 import { boundsText } from '../sources/time/choose-revision.js';
 import type { Chronology } from '../sources/time/chronology.js';
+import type { MarkedChange } from './change-facts.js';
 import { type HistoryOptions, HistoryReader } from './history.js';
 import type { HistoryPeriod } from './history-period.js';
 import type { ObjectHistory } from './object-history.js';
@@ -46,7 +48,7 @@ type EnoughTest = (
 
 /** Some changes, in order. Each has the value that it replaced. */
 export interface HistoryBatch {
-  readonly changes: readonly OriginalChange[];
+  readonly changes: readonly MarkedChange[];
   /** Set if a period was asked for. */
   readonly chronology: Chronology | undefined;
 }
@@ -163,8 +165,14 @@ async function chooseReading(source: KeySource, options: HistoryQuestionOptions)
 function readingOf(source: KeySource, span: ReadSpan, options: HistoryOptions): Reading {
   const reader = new HistoryReader(options);
   async function* batches(): AsyncGenerator<HistoryBatch> {
-    for await (const changes of reader.changes(source, span))
+    for await (const batch of reader.changes(source, span)) {
+      const changes = batch.map((change) => ({
+        ...change,
+        keyValue: marked(change.keyValue),
+        previous: change.previous && marked(change.previous),
+      }));
       yield { changes, chronology: span.chronology };
+    }
   }
   return { span, reader, batches: batches() };
 }

@@ -6,12 +6,14 @@
  * - one fixed key with the holder's lease, such as Patroni's `/service/main/leader`.
  * - a Lease object of Kubernetes, which names its holder.
  */
+
 import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodedValue, type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
 import { textAt, valueAt } from '../decoding/object-fields.js';
+import { markedValue, SecretValue } from '../decoding/secret-value.js';
 import { narrowPages } from '../sources/narrow-pages.js';
 import { eachKey, type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
 
@@ -192,7 +194,10 @@ function contenderOf(
   { key, value, lease, createRevision }: KeyValue,
   isForeign: boolean,
 ): Contender {
-  const shown = isForeign ? EMPTY_BYTES : Buffer.from(value.subarray(0, MAX_VALUE_BYTES));
+  const open = isForeign ? EMPTY_BYTES : markedValue(key, value);
+  const shown = Buffer.from(
+    open instanceof SecretValue ? open.placeholder : open.subarray(0, MAX_VALUE_BYTES),
+  );
   return { key: Buffer.from(key), value: shown, lease, createRevision, isForeign };
 }
 

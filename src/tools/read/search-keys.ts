@@ -3,6 +3,7 @@
  * is searched as one line for each field, such as `spec.replicas: 3`, because its stored form is
  * binary.
  */
+
 import { setImmediate } from 'node:timers/promises';
 import type { OperationOptions } from '../../base/operation.js';
 import { isPlainList, isPlainObject, type PlainValue, plainJson } from '../../base/plain-value.js';
@@ -14,6 +15,7 @@ import {
   decodeValue,
   isSecret,
 } from '../decoding/decode-value.js';
+import { shownContent } from '../decoding/secret-value.js';
 import { reachBack } from '../sources/gaps.js';
 import { narrowPages } from '../sources/narrow-pages.js';
 import { ALL_KEYS, type KeySource, type SourceRange } from '../sources/source.js';
@@ -75,11 +77,7 @@ interface MatchedLine {
 }
 
 export interface SearchMatch {
-  /**
-   * The key with its stored value. The data of a Secret is not hidden in it, so do not show it as
-   * it is. If only keys were searched, the value may be empty.
-   */
-  readonly keyValue: KeyValue;
+  readonly keyValue: Omit<KeyValue, 'value'>;
   readonly inKey: boolean;
   readonly lines: readonly MatchedLine[];
   /** The number of further lines that match. */
@@ -107,7 +105,8 @@ export async function* searchKeys(
     const inKey = within !== 'values' && pattern.test(keyValue.key.toString());
     const found = text && shownMatches(pattern, text);
     if (!inKey && found === undefined) return undefined;
-    return { keyValue, inKey, lines: [], moreLines: 0, ...found };
+    const { value: _, ...withoutValue } = keyValue;
+    return { keyValue: withoutValue, inKey, lines: [], moreLines: 0, ...found };
   };
   signal?.throwIfAborted();
   try {
@@ -173,8 +172,8 @@ async function* versionsOf(source: KeySource, options: SearchOptions): AsyncGene
 function textOf(keyValue: KeyValue, options: SearchOptions): ValueText | undefined {
   const { key, value } = keyValue;
   const { decoding = {}, skipsSecrets, onUnsearched } = options;
-  const decoded = decodeValue(key, value, decoding);
-  if (decoded === undefined) return { shown: value.toString() };
+  const decoded = shownContent(key, value, decoding);
+  if (Buffer.isBuffer(decoded)) return { shown: decoded.toString() };
   if (decoded.storage === 'encrypted')
     return void onUnsearched?.({ reason: 'encrypted', keyValue, detail: decoded.notDecrypted });
   const isHidden = isSecret(key, decoded) && !decoding.showSecrets;

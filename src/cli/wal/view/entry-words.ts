@@ -3,7 +3,7 @@ import { counted } from '../../../base/counted.js';
 import { humanizeBytes } from '../../../base/go-format.js';
 import { prefixEnd } from '../../../base/key-range.js';
 import { isOneKey, type RangeBounds } from '../../../base/range-bounds.js';
-import { plainText, shownKey, shownText } from '../../../base/shown-key.js';
+import { shownKey, shownText } from '../../../base/shown-key.js';
 import type { AppliedRequest } from '../../../member/replay/outcomes/logged-request.js';
 import {
   AlarmRequest_AlarmAction as AlarmAction,
@@ -11,6 +11,7 @@ import {
   AlarmType,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type ConfChange, ConfChangeType } from '../../../protocol/proto/gen/raftpb/raft.js';
+import { type MarkedValue, markedValue, textOf } from '../../../tools/decoding/secret-value.js';
 import type { DescribedWrite } from '../../../tools/read/wal-view/describe-write.js';
 import { describedMember, type MemberNames } from '../../../tools/read/wal-view/member-names.js';
 import type { Election } from '../../../tools/read/wal-view/terms.js';
@@ -104,12 +105,12 @@ export function leaseWords({ write }: DescribedWrite): string {
   return write.kind === 'put' && write.lease ? `lease ${hex(write.lease)}` : '';
 }
 
-function storedWords(value: Buffer, isHidden: boolean): string {
+function storedWords(value: MarkedValue, isHidden: boolean): string {
   return !isHidden && isShort(value) ? `= ${shownKey(value)}` : `(${humanizeBytes(value.length)})`;
 }
 
-function isShort(value: Buffer): boolean {
-  return value.length <= MAX_SHOWN_BYTES && plainText(value) !== undefined;
+function isShort(value: MarkedValue): value is Buffer {
+  return value.length <= MAX_SHOWN_BYTES && textOf(value) !== undefined;
 }
 
 function v2Words(entry: DescribedEntry['entry']): string {
@@ -118,7 +119,10 @@ function v2Words(entry: DescribedEntry['entry']): string {
   const { verb, key, value, isDelete, isDirectory, isOfAuth, expiresMillis } = write;
   const words = [
     `v2 ${verb} ${isDirectory ? 'directory ' : ''}${shownKey(key)}`,
-    !isDelete && !isDirectory && verb !== 'refresh' && storedWords(value, isOfAuth),
+    !isDelete &&
+      !isDirectory &&
+      verb !== 'refresh' &&
+      storedWords(markedValue(key, value), isOfAuth),
     expiresMillis !== undefined && `expires at ${timeText(expiresMillis)}`,
   ];
   return words.filter(Boolean).join('  ');

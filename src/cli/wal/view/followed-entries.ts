@@ -1,4 +1,5 @@
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import type { DecodeOptions } from '../../../tools/decoding/decode-value.js';
 import { isClusterEvent } from '../../../tools/read/wal-view/member-survey.js';
 import { type DescribedEntry, WalView } from '../../../tools/read/wal-view/wal-view.js';
 import { decodeEntryContent } from '../../../tools/wal/decode-entry.js';
@@ -10,6 +11,7 @@ import { walHeader } from './wal-header.js';
 interface FollowOptions extends PrintOptions {
   readonly search: EntrySearch;
   readonly onlyEvents: boolean;
+  readonly decoding: DecodeOptions;
   /** The first entry to print. Default: the next one that the member writes. */
   readonly from: number | undefined;
 }
@@ -25,9 +27,9 @@ export async function followedEntries(
   path: string,
   options: FollowOptions,
 ): Promise<FollowedEntries> {
-  const { search, onlyEvents, terminal, write } = options;
+  const { search, onlyEvents, decoding, terminal, write } = options;
   const last = options.from === undefined ? 1 : undefined;
-  const view = await WalView.open(nodeFs, path, { decoding: {}, last });
+  const view = await WalView.open(nodeFs, path, { decoding, last });
   // Open files would keep their disk space after the member has purged them.
   await view.close();
   const table = new EntryTable(view, { ...options, isLive: true });

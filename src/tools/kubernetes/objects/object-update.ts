@@ -155,7 +155,8 @@ export function directUpdate(
       : encodeLike(object, wanted.keyValue, current.keyValue, options));
   if (typeof value !== 'string') return value;
   // For a Secret, no kubectl command is suggested, because it would show the contents.
-  if (wanted.directory === 'secrets') return `${value}; add --kubeconfig`;
+  if (wanted.directory === 'secrets' || earlier.kind === 'Secret')
+    return `${value}; add --kubeconfig`;
   const patch = objectAt(mergePatch(userContent(present), userContent(earlier)));
   // With the UID, the patch fails if another object has taken the name by then.
   const conditional = { ...patch, metadata: { ...objectAt(patch, 'metadata'), uid: current.uid } };

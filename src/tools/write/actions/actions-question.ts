@@ -2,6 +2,7 @@ import { type KeyText, keyText } from '../../../base/bytes.js';
 import { counted } from '../../../base/counted.js';
 import { addTo } from '../../../base/maps.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
+import { revealedChange } from '../../read/change-facts.js';
 import { type HistorySummary, historyQuestion } from '../../read/history-question.js';
 import type { Question } from '../../read/read.js';
 import { findRestores } from '../../sources/restores.js';
@@ -50,7 +51,7 @@ export function actionsQuestion(options: ActionsOptions): Question<ListedAction,
   const { decoding, limit, maySkipEarlier } = options;
   const areEnough: ActionsOptions['areEnough'] = async (batches, source) => {
     const grouper = new ActionGrouper({ source, decoding, chronology: batches[0]?.chronology });
-    for (const { changes } of batches) await grouper.see(changes);
+    for (const { changes } of batches) await grouper.see(changes.map(revealedChange));
     // The first action may have begun before these changes.
     return grouper.actions.length > limit;
   };
@@ -70,7 +71,7 @@ export function actionsQuestion(options: ActionsOptions): Question<ListedAction,
           await findRestores(source, first.keyValue.modRevision);
           knowsRestores = true;
         }
-        await grouper.see(next.value.changes);
+        await grouper.see(next.value.changes.map(revealedChange));
       }
       const parts = grouper.actions.slice(-limit);
       const actions = (await completed(parts, { source, decoding, chronology })).slice(-limit);

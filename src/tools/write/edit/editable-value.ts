@@ -2,7 +2,8 @@ import { isUtf8 } from 'node:buffer';
 import { errorMessage } from '../../../base/errors.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
+import { type DecodeOptions, isSecret } from '../../decoding/decode-value.js';
+import { shownObject } from '../../decoding/secret-value.js';
 import { type Editable, editableObject, refusal } from './editable-object.js';
 
 export interface EditOptions extends DecodeOptions {
@@ -18,9 +19,9 @@ export interface EditOptions extends DecodeOptions {
  */
 export function editableValue(key: Buffer, value: Buffer, options: EditOptions): Editable {
   const { decryption, showSecrets, isRaw } = options;
-  const decoded = decodeValue(key, value, options);
+  const decoded = shownObject(key, value, options);
   if (decoded?.notDecrypted !== undefined) throw refusal(decoded.notDecrypted);
-  if (decoded?.kind === 'Secret' && !showSecrets) {
+  if (decoded !== undefined && isSecret(key, decoded) && !showSecrets) {
     throw new ToolError('invalid-argument', 'editing a Secret shows it, and needs --show-secrets');
   }
   if (decoded?.encryption === undefined) {

@@ -15,6 +15,7 @@ import {
   RecordError,
   revisionOf,
 } from './field-values.js';
+import { refuseHiddenRecord, refusePlaceholder } from './hidden-values.js';
 import { isPlainMap, mapValueFault, WRITE_EMPTY } from './plain-map.js';
 
 /** The flags with which the user settles what is ambiguous in a file. */
@@ -109,6 +110,7 @@ export class RecordDecoder {
   /** Decodes a value of a JSON or YAML file. @throws RecordError */
   decode(record: PlainValue): RecordWrite[] {
     if (!isPlainObject(record)) throw new RecordError('it is not an object with a key and a value');
+    refuseHiddenRecord(record);
     if (isPlainMap(record)) return this.#map(record);
     this.#records++;
     if ('header' in record || 'kvs' in record) return this.#response(record);
@@ -133,6 +135,7 @@ export class RecordDecoder {
    */
   decodeItem(item: PlainValue): RecordWrite {
     if (!isPlainObject(item)) throw new RecordError('"kvs" has an element that is not a key');
+    refuseHiddenRecord(item);
     this.#items.all++;
     if ((item.value ?? '') !== '') this.#items.withValue++;
     // etcd's JSON omits empty values.
@@ -150,6 +153,7 @@ export class RecordDecoder {
 
   /** Decodes a row of a table, where `--keys-only` leaves the value empty. @throws RecordError */
   decodeRow(row: PlainObject): RecordWrite {
+    refuseHiddenRecord(row);
     refuseDeletion(row);
     if ('version' in row) this.#values[row.value === '' ? 'missing' : 'present']++;
     return writeOf(row, this.#options.encoding ?? 'text', 16);
@@ -387,12 +391,12 @@ function refuseDeletion({ type }: PlainObject): void {
 }
 
 function writeOf(record: PlainObject, encoding: string, leaseBase: 10 | 16): RecordWrite {
-  return {
-    key: keyOf(record, encoding),
-    content: contentOf(record, encoding, leaseBase),
-    notAfter: revisionOf(record),
-    isCopy: 'create_revision' in record || 'version' in record,
-  };
+  const key = keyOf(record, encoding);
+  const content = contentOf(record, encoding, leaseBase);
+  const isCopy = 'create_revision' in record || 'version' in record;
+  // An export without a mark has what was stored, whatever that looks like.
+  if (!isCopy) refusePlaceholder(key, content.value);
+  return { key, content, notAfter: revisionOf(record), isCopy };
 }
 
 function keyOf(record: PlainObject, encoding: string): Buffer {
@@ -405,7 +409,7 @@ function contentOf(
   record: PlainObject,
   encoding: string,
   leaseBase: 10 | 16,
-): ConditionalWrite['content'] {
+): NonNullable<ConditionalWrite['content']> {
   if (isPlainObject(record.value) && 'mod_revision' in record) {
     throw new RecordError(
       'its value is a decoded object, from which the stored bytes cannot be rebuilt; export it with -w jsonl',

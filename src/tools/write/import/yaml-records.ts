@@ -14,6 +14,13 @@ const LIST_ITEM = /^-(?:\s|$)/;
 const MAP_MEMBER = /^(?:"[^"]*"|'[^']*'|[^\s"'#%&*!|>?:[{-].*?) *:(?:\s|$)/;
 /** Matches a field of a record or a response. A document that has one must be parsed whole. */
 const RECORD_MEMBER = /^["']?(?:key|value|kvs|header|summary)["']? *:/i;
+/** Replacements for those messages of the parser that quote the text, which may be a secret. */
+const QUOTING_FAULTS: ReadonlyMap<string, string> = new Map([
+  ['BAD_DIRECTIVE', 'a directive is not supported'],
+  ['BAD_DQ_ESCAPE', 'an escape sequence is invalid'],
+  ['TAG_RESOLVE_FAILED', 'tags are not supported; put a text that begins with ! in quotes'],
+  ['UNEXPECTED_TOKEN', 'unexpected text; a value may need quotes'],
+]);
 
 /**
  * Reads a YAML file for `import`: documents, each with a record, a list of records or a plain map
@@ -143,7 +150,8 @@ function decodeDocument(text: string, firstLine: number, decoder: RecordDecoder)
   const { contents, errors, warnings } = parseYaml(text, options);
   const [fault] = [...errors, ...warnings];
   if (fault !== undefined) {
-    throw new RecordError(`line ${lineAt(fault.pos[0])}: it is not valid YAML: ${fault.message}`);
+    const reason = QUOTING_FAULTS.get(fault.code) ?? fault.message;
+    throw new RecordError(`line ${lineAt(fault.pos[0])}: it is not valid YAML: ${reason}`);
   }
   if (contents === null || (isScalar(contents) && contents.source === '')) return [];
   return (isSeq(contents) ? contents.items : [contents]).flatMap((node) =>
