@@ -104,8 +104,11 @@ function packChart(file, work) {
   // Helm gives its file the same name as npm.
   output(helm, 'package', 'charts/etcdkit', `--destination=${work}`);
   renameSync(join(work, `${NAME}.tgz`), file);
-  run(helm, ['lint', '--strict', '--quiet', file]);
-  const images = [...new Set(output(helm, 'template', 'etcd', file).match(/(?<= image: ")[^"]+/g))];
+  const values = '--set=tls.peerSecretName=peers';
+  run(helm, ['lint', '--strict', '--quiet', values, file]);
+  const images = [
+    ...new Set(output(helm, 'template', 'etcd', file, values).match(/(?<= image: ")[^"]+/g)),
+  ];
   if (images.join() !== `etcdkit:${VERSION}`)
     throw new Error(`the chart has the images [${images}]`);
 }

@@ -16,8 +16,8 @@ tls:
   enabled: true
   # Empty: RELEASE-tls.
   secretName: ""
-  # For connections between members. Whoever has a certificate of its authority can act as a
-  # member, so give it an authority of its own. Empty: the Secret of secretName.
+  # Required. For connections between members. Whoever has a certificate of its authority can act
+  # as a member, so that authority must sign nothing else.
   peerSecretName: ""
 
 storage:

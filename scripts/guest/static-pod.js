@@ -11,7 +11,12 @@ export const POD_HOST = 'etcd-0.etcd-members.default.svc.cluster.local';
  * a cluster is replaced: claims, Secrets, DNS and the pod network.
  */
 export function staticPod(helm, secretDirectory) {
-  const flags = ['--namespace=default', '--set=replicas=1', '-s', 'templates/statefulset.yaml'];
+  const flags = [
+    '--namespace=default',
+    '--set=replicas=1,tls.peerSecretName=peers',
+    '-s',
+    'templates/statefulset.yaml',
+  ];
   const rendered = execFileSync(helm, ['template', 'etcd', CHART, ...flags], { encoding: 'utf8' });
   const { template, volumeClaimTemplates } = parse(rendered).spec;
   const volumes = [

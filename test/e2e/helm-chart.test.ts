@@ -13,6 +13,7 @@ import { stablePort } from '../support/stable-port.js';
 import { tempDir } from '../support/temp-dir.js';
 
 const CHART = 'charts/etcdkit';
+const PEER_SECRET = '--set=tls.peerSecretName=etcd-peer-tls';
 const PODS = ['etcd-0', 'etcd-1', 'etcd-2'];
 const PORTS = { client: 2379, peer: 2380, metrics: 2381 };
 const PROBES = ['startupProbe', 'livenessProbe', 'readinessProbe'] as const;
@@ -35,7 +36,7 @@ interface StatefulSet {
 }
 
 async function render(...settings: string[]): Promise<string> {
-  const argv = ['template', 'etcd', CHART, '--namespace=store', ...settings];
+  const argv = ['template', 'etcd', CHART, '--namespace=store', PEER_SECRET, ...settings];
   return (await execa(kubernetesProgram('helm'), argv)).stdout;
 }
 
@@ -108,7 +109,7 @@ async function preparePods(container: Container, directory: string, authorities:
 
 describe.skipIf(!hasKubernetes)('the Helm chart', () => {
   it('is accepted by an apiserver, and its members form a cluster and survive a lost volume', async () => {
-    const manifests = await render('--set=tls.peerSecretName=etcd-peer-tls');
+    const manifests = await render();
     const [container] = statefulSetOf(manifests).spec.template.spec.containers;
     expect(container.command).toEqual(['/usr/local/bin/etcd']);
     const directory = await tempDir();
@@ -255,6 +256,7 @@ describe.skipIf(!hasKubernetes)('the Helm chart', () => {
     ['removedMember=etcd-2', 'does not fit'],
     ['backup.to=/not/mounted', 'backup'],
     ['backup.keep=1m:6', 'could mean months or minutes'],
+    ['tls.peerSecretName=', 'every client can act as a member'],
     ['tls.secretname=typo', 'secretname'],
     ['extraArgs[0]=--force-new-cluster', 'extraArgs'],
   ])('refuses %s', async (setting, named) => {

@@ -27,7 +27,7 @@ async function install(namespace: string, values = '') {
   await plane.api.create('/api/v1/namespaces', { metadata: { name: namespace, labels } });
   const upgrade = (changed: string) =>
     shell(
-      `helm upgrade --install etcd charts/etcdkit -n ${namespace} --reuse-values --set '${changed}'`,
+      `helm upgrade --install etcd charts/etcdkit -n ${namespace} --reuse-values --set tls.peerSecretName=peers --set '${changed}'`,
     );
   expect((await upgrade(values)).stderr).toBe('');
   const claims = `/api/v1/namespaces/${namespace}/persistentvolumeclaims`;

@@ -26,6 +26,9 @@
 {{- fail (printf "removedMember=%s does not fit replicas=%d. Unless you remove a member now, upgrade with --set removedMember=" . (int $.Values.replicas)) }}
 {{- end }}
 {{- end }}
+{{- if and .Values.tls.enabled (not .Values.tls.peerSecretName) }}
+{{- fail (printf "tls.peerSecretName must name a Secret from another authority than that of the clients, or every client can act as a member. Members that run without one must first keep their Secret, with --set tls.peerSecretName=%s; see \"Separate the peers' CA\" in docs/operating.md" (.Values.tls.secretName | default (printf "%s-tls" $name))) }}
+{{- end }}
 {{- end -}}
 
 {{/*

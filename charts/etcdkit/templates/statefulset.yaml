@@ -184,7 +184,7 @@ spec:
             defaultMode: 288 # 0440
         - name: peer-tls
           secret:
-            secretName: {{ .Values.tls.peerSecretName | default $secret | quote }}
+            secretName: {{ .Values.tls.peerSecretName | quote }}
             defaultMode: 288 # 0440
         {{- end }}
   volumeClaimTemplates:

@@ -50,7 +50,7 @@ export default class ClusterInit extends BaseCommand<typeof FLAGS> {
   static override summary = 'Writes the configuration and certificates of a new cluster';
   static override description =
     `Writes for each member a configuration file, a systemd unit and certificates for mutual TLS with clients and peers, and for the administrator a certificate and a file of ETCDCTL_* variables. The files work with etcdkit and with etcd 3.4 or later. Nothing is started or overwritten.
-The ports are 2379 and 2380 unless given. Without --authority-cert, new CAs are generated for clients and for peers.`;
+The ports are 2379 and 2380 unless given. Clients and peers have separate CAs, so that no client can act as a member. Each is generated, unless --authority-cert or --peer-authority-cert names it.`;
   static override knownAs = ['init|bootstrap => --help', 'cluster add|bootstrap => --help'];
   static override formats = ['simple', 'json'] as const;
   static override usage =
@@ -74,8 +74,8 @@ The ports are 2379 and 2380 unless given. Without --authority-cert, new CAs are 
     if (given.has('user'))
       throw badArguments('set the user of the systemd units with --service-user');
     const issuing = issuingOptions(input);
-    if (issuing.authority !== undefined && given.has('authority-days')) {
-      throw badArguments('--authority-days is for a new authority, not for --authority-cert');
+    if (issuing.authority && issuing.peerAuthority && given.has('authority-days')) {
+      throw badArguments('--authority-days is for a new authority, and both authorities are named');
     }
     const installation = installationOf(flags);
     const plan = {

@@ -35,7 +35,6 @@ export const CLUSTER_WARNINGS: Record<string, string[]> = {
     'certificates end with their authority, before --days: none could be valid for longer, the report has the true date, and a renewal that gains nothing fails',
   ],
   'tools/cluster/setup/cluster-files.ts': [
-    'one authority signs for clients and for peers: all files are written, with the authority that the user has named',
     'an even number of members tolerates no more failures: advice; the cluster is the one that was asked for',
   ],
   'tools/doctor/prometheus/api.ts': [

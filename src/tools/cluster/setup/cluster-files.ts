@@ -1,7 +1,9 @@
 import { type KeyObject, randomBytes } from 'node:crypto';
 import { resolve } from 'node:path';
+import { ToolError } from '../../../base/tool-error.js';
 import type { Certificate } from '../../../protocol/tls/x509/certificate.js';
 import { pemText } from '../../../protocol/tls/x509/pem.js';
+import { signatureProblem } from '../../../protocol/tls/x509/signature.js';
 import {
   type AuthorityFiles,
   type Holder,
@@ -84,9 +86,8 @@ export async function writeClusterFiles(plan: ClusterPlan): Promise<WrittenClust
   };
 
   const forClients = await authority('ca', plan.authority);
-  // Peers get an authority of their own if possible. Anybody with a certificate that peers accept
-  // can send Raft messages, and so change any key regardless of users and roles.
-  const forPeers = await authority('peer-ca', plan.peerAuthority ?? plan.authority);
+  const forPeers = await authority('peer-ca', plan.peerAuthority);
+  requireApart(forClients, forPeers.certificate);
   for (const member of members) {
     const { name, host } = member;
     const folder = `members/${name}`;
@@ -109,11 +110,6 @@ export async function writeClusterFiles(plan: ClusterPlan): Promise<WrittenClust
   const warnings = [forClients, forPeers].map(({ certificate }) =>
     shortTermWarning(certificate, days, nowMillis),
   );
-  if (forClients.certificate.publicKey.raw.equals(forPeers.certificate.publicKey.raw)) {
-    warnings.push(
-      'one authority signs for clients and for peers, so a client could pose as a member; --peer-authority-cert names a second one',
-    );
-  }
   if (members.length % 2 === 0) {
     warnings.push(`${members.length} members tolerate no more failures than ${members.length - 1}`);
   }
@@ -121,4 +117,21 @@ export async function writeClusterFiles(plan: ClusterPlan): Promise<WrittenClust
   plan.signal?.throwIfAborted();
   await writeNewDirectory(plan.directory, files);
   return { notAfterMillis, warnings: [...distinct] };
+}
+
+/**
+ * Anybody with a certificate that peers accept can send Raft messages, and so change any key
+ * regardless of users and roles. Peers trust only `peers` itself, not its root, so two authorities
+ * below one root are apart.
+ * @throws ToolError if a client's chain of certificates leads to the peers' authority
+ */
+function requireApart(clients: SigningAuthority, peers: Certificate): void {
+  const leadsToPeers = (each: Certificate): boolean =>
+    each.publicKey.raw.equals(peers.publicKey.raw) || signatureProblem(each, peers) === undefined;
+  if (![clients.certificate, ...clients.intermediates].some(leadsToPeers)) return;
+  throw new ToolError(
+    'invalid-argument',
+    "the peers' authority is that of the clients, or has signed it, so every client could act as a member",
+    { hint: 'Without --peer-authority-cert and --peer-authority-key, peers get a new authority.' },
+  );
 }

@@ -82,13 +82,13 @@ describe('cluster init', () => {
     }
   });
 
-  it('warns of a short-lived or shared authority and of an even number of members', async () => {
+  it('warns of a short-lived authority and of an even number of members', async () => {
     const first = await initCluster('a=192.0.2.1', '--authority-days=10');
     const to = await tempDir();
     const argv = ['a=192.0.2.1', 'b=192.0.2.2', ...authorityIn(first, 'ca'), '--to', to];
     const { stdout, stderr, exitCode } = await init(...argv, '-w=json');
     expect(exitCode).toBe(0);
-    expect(stderr).toMatch(/less than 365 days\n.*pose as a member.*\n.*2 members tolerate/);
+    expect(stderr).toMatch(/less than 365 days\n.*2 members tolerate/);
     const { validTo } = certificateAt(first, 'authority/ca.crt');
     expect(JSON.parse(stdout)).toMatchObject({
       members: [{ name: 'a', directory: join(to, 'members/a') }, { name: 'b' }],
@@ -123,7 +123,17 @@ describe('cluster init', () => {
     [['a=h', '--authority-days=99999'], '--authority-days must be from 1'],
     [['a=h', '--extra-names=a b'], 'neither a host name'],
     [['a=h', '--authority-cert=x'], 'must be given together'],
-    [['a=h', '--authority-cert=x', '--authority-key=y', '--authority-days=1'], 'a new authority'],
+    [
+      [
+        'a=h',
+        '--authority-cert=x',
+        '--authority-key=y',
+        '--peer-authority-cert=v',
+        '--peer-authority-key=w',
+        '--authority-days=1',
+      ],
+      'a new authority',
+    ],
     [['a=h', '--cacert=x'], '--authority-cert'],
     [['a=h', '--user=x'], '--service-user'],
     [['a=h', '--service-user=a\nExecStartPre=b'], 'invalid --service-user'],
