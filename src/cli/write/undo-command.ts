@@ -1,9 +1,10 @@
+import { repeatedValue } from '../../base/flags/secret-flags.js';
 import { prefixEnd } from '../../base/key-range.js';
 import { shellWord } from '../../base/shell-word.js';
 import type { DelFlags } from '../etcdctl/kv/del.js';
 import { type CommandLine, givenFlags } from '../frame/args/flag-set.js';
 import { meansPrefix } from '../frame/args/key-or-prefix.js';
-import { CONNECTION_FLAGS, CONTEXT_FLAGS } from '../frame/catalog/global-flags.js';
+import { CONNECTION_FLAGS, CONTEXT_FLAGS, GLOBAL_FLAGS } from '../frame/catalog/global-flags.js';
 
 /*
  * Builds the command lines that are printed as advice, such as the `undelete` that takes a `del`
@@ -75,8 +76,10 @@ function commandLine(
  * Extracts the connection flags from a command line, so that another command can reach the same
  * cluster.
  */
-export function connectionFlags(input: CommandLine): string[] {
-  return givenFlags(input, [...Object.keys(CONTEXT_FLAGS), ...CONNECTION_FLAGS]);
+export function connectionFlags({ flags, given }: CommandLine): string[] {
+  const user = repeatedValue(GLOBAL_FLAGS.user, flags.user);
+  const names = [...Object.keys(CONTEXT_FLAGS), ...CONNECTION_FLAGS];
+  return givenFlags({ flags: { ...flags, user }, given }, names);
 }
 
 /** Like {@link connectionFlags}, with the flags that say how the cluster's objects are read. */

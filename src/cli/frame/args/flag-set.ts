@@ -13,9 +13,9 @@ import {
   standsAlone,
 } from '../../../base/flags/declaration.js';
 import { FlagSet, type NamedFlag } from '../../../base/flags/flag-set.js';
-import { maskedValue, repeatedValue } from '../../../base/flags/secret-flags.js';
+import { maskedValue } from '../../../base/flags/secret-flags.js';
 import { quoteGo } from '../../../base/go-format.js';
-import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
+import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 
 /** The command line cannot be parsed. The message matches Go's flag parser (pflag or flag). */
 export class ParseError extends Error {
@@ -205,13 +205,11 @@ export interface CommandLine {
 
 /**
  * Returns `--name=value` for each of `names` that the user has given. This carries the user's flags
- * over into a command line that is suggested in a message, without their secrets. The caller must
+ * over into a command line that is suggested in a message, with their secrets masked. The caller must
  * quote the words for a shell.
  */
 export function givenFlags({ flags, given }: CommandLine, names: readonly string[]): string[] {
-  const declared: Flags = GLOBAL_FLAGS;
-  return names.flatMap((name) => {
-    const value = given.has(name) ? repeatedValue(declared[name] ?? {}, flags[name]) : undefined;
-    return value === undefined ? [] : `--${name}=${value}`;
-  });
+  return names
+    .filter((name) => given.has(name))
+    .map((name) => `--${name}=${withoutUrlSecrets(String(flags[name]))}`);
 }
