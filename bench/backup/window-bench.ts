@@ -4,7 +4,6 @@ import { once } from 'node:events';
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
-import { nodeRandom } from '../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { encodeKeyValue } from '../../src/protocol/proto/hot/key-value.js';
 import type { Row } from '../../src/storage/backend/backend.js';
@@ -181,7 +180,7 @@ async function addChanges(
   revisions: number,
   bytes: number,
 ): Promise<void> {
-  const store = new DirectoryStore({ fs: nodeFs, clock: nodeClock, random: nodeRandom, path });
+  const store = new DirectoryStore({ fs: nodeFs, clock: nodeClock, path });
   const { manifest, end, untilMillis } = (await readInventory(store)).chains.at(-1) as Chain;
   const onUntidy = (error: Error): never => {
     throw error;

@@ -17,7 +17,7 @@ import {
 } from 'node:fs';
 import { basename, delimiter, dirname, join, relative, resolve } from 'node:path';
 import { isSystemError } from '../base/platform/errno.js';
-import { newPartPath } from '../base/platform/files/part-files.js';
+import { newPartPath } from '../base/platform/files/temporary-names.js';
 
 /** Names of etcd's programs that this package can replace. */
 export const DROP_IN_NAMES = [

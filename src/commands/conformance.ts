@@ -79,7 +79,8 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
     signal: AbortSignal,
   ): Promise<void> {
     const report = await runChecks({ ...(await this.#options(session, flags)), signal });
-    if (flags.junit !== '') await writeTextFile(flags.junit, formatReport(report, 'junit'));
+    if (flags.junit !== '')
+      await writeTextFile(flags.junit, formatReport(report, 'junit'), { isShared: true });
     await this.write(formatReport(report, format));
     if (report.leftPrefix !== undefined) {
       this.terminal.error(`could not delete the keys below ${report.leftPrefix}\n`);

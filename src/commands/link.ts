@@ -1,7 +1,7 @@
 import { dirname, join, resolve } from 'node:path';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import { removeLeftovers } from '../base/platform/files/leftovers.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import { removeAbandonedParts } from '../base/platform/files/part-files.js';
 import { shellWord } from '../base/shell-word.js';
 import {
   DROP_IN_NAMES,
@@ -61,7 +61,7 @@ export default class Link extends BaseCommand<typeof FLAGS> {
     }
     const names = namesOf(input.positionals);
     if (!remove) await nodeFs.makeDirectory(directory, { recursive: true });
-    if (force) await removeAbandonedParts(nodeFs, directory);
+    if (force) await removeLeftovers(directory);
     const searchPath = this.terminal.environment.PATH ?? '';
     const mayHide = dir === '' || isOnPath(directory, searchPath);
     const sparesOthers = mayHide && input.positionals.length === 0 && !remove && !force;

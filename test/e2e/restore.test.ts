@@ -65,11 +65,12 @@ describe('snapshot restore', () => {
     const data = join(directory, 'data');
     const argv = ['snapshot', 'restore', path, '--skip-hash-check'];
     const { child, done } = startBinary('etcdutl', [...argv, '--data-dir', data]);
-    const database = join(`${data}.restore.tmp`, 'made/member/snap');
     // Wait until there are files to remove.
     const hasBegun = async () => {
-      const names = await readdir(database).catch(() => []);
-      const stats = names.map((name) => stat(join(database, name)).catch(() => undefined));
+      const names = await readdir(directory, { recursive: true }).catch(() => []);
+      const stats = names
+        .filter((name) => name.includes('/member/snap/'))
+        .map((name) => stat(join(directory, name)).catch(() => undefined));
       return (await Promise.all(stats)).some((each) => (each?.size ?? 0) > 1_000_000);
     };
     while (child.exitCode === null && !(await hasBegun())) await nextTurn();

@@ -285,6 +285,17 @@ describe('the source files', () => {
     expect(wrong).toEqual([]);
   });
 
+  it('get temporary files only from the platform, which keeps them private and removes them', () => {
+    const allowed = ['temporary-directory', 'spool', 'room', 'removal-watchdog'].map(
+      (name) => `src/base/platform/files/${name}.ts`,
+    );
+    const wrong = files.filter(
+      (file) => !isBelow(file, allowed) && /\btmpdir\b|\bmkdtemp|\.(TMPDIR|TEMP)\b/.test(file.code),
+    );
+    // The cache has compiled code and no data, and is meant to stay.
+    expect(wrong.map(({ path }) => path)).toEqual(['src/base/platform/process/compile-cache.ts']);
+  });
+
   it('use process and console only in the command line and the platform', () => {
     const wrong = files
       .filter((file) => !isBelow(file, ['src/cli/', 'src/commands/', 'src/base/platform/']))

@@ -23,10 +23,7 @@ export async function tempDir(): Promise<string> {
   return directory.path;
 }
 
-/**
- * Gives the running test a TMPDIR of its own. A backup whose clock is ahead would otherwise take the
- * temporary snapshots of other tests for abandoned ones, and remove them.
- */
+/** Gives the running test a TMPDIR of its own, in which it finds only its own temporary files. */
 export function useOwnTmpdir(): void {
   const { TMPDIR } = process.env;
   const path = mkdtempSync(join(tmpdir(), 'etcdkit-test-'));

@@ -1,9 +1,13 @@
 import { isUtf8 } from 'node:buffer';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { toUtf8 } from '../../base/decode-text.js';
-import { isErrno } from '../../base/platform/errno.js';
+import { isErrno, isSystemError } from '../../base/platform/errno.js';
+import {
+  type TemporaryDirectory,
+  temporaryDirectory,
+} from '../../base/platform/files/temporary-directory.js';
 import { editorCommand } from '../../base/platform/process/editor-command.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { Editable } from '../../tools/write/edit/editable-object.js';
@@ -15,26 +19,31 @@ import type { Terminal } from '../frame/terminal/terminal.js';
 
 /**
  * The temporary file in which the command `edit` lets the user change a value. Only its owner can
- * read it. Nothing but {@link remove} deletes it, so what the user has typed outlives every
- * failure, even the end of this process.
+ * read it. What the user has typed outlives a failure and a signal such as SIGHUP. After SIGKILL it
+ * is removed like any temporary file, because nobody is told that a Secret may be lying there.
  */
 export class Draft {
   readonly path: string;
+  readonly #directory: TemporaryDirectory;
   readonly #original: string;
 
-  private constructor(path: string, original: string) {
-    this.path = path;
-    this.#original = original;
+  private constructor(directory: TemporaryDirectory, { text, extension }: Editable) {
+    this.path = join(directory.path, `value.${extension}`);
+    this.#directory = directory;
+    this.#original = text;
   }
 
-  static async create({ text, extension }: Editable): Promise<Draft> {
+  static async create(editable: Editable): Promise<Draft> {
+    let draft: Draft | undefined;
     try {
-      const directory = await mkdtemp(join(tmpdir(), 'etcdkit-edit-'));
-      const path = join(directory, `value.${extension}`);
-      await writeFile(path, text, { mode: 0o600 });
-      return new Draft(path, text);
+      const isWorthKeeping = (): boolean => draft?.isChanged() === true;
+      draft = new Draft(await temporaryDirectory('etcdkit-edit-', { isWorthKeeping }), editable);
+      await writeFile(draft.path, editable.text, { mode: 0o600 });
+      return draft;
     } catch (error) {
-      throw fileFailure('write', tmpdir(), error);
+      await draft?.remove();
+      if (!isSystemError(error)) throw error;
+      throw fileFailure('write', error.path ?? draft?.path ?? '', error);
     }
   }
 
@@ -61,17 +70,23 @@ export class Draft {
     throw new ToolError('invalid-input', 'the text is not UTF-8');
   }
 
-  /** Whether the user has changed the text, so that the file is worth keeping after a failure. */
+  /** Leaves the file to the user if they have changed the text. Returns whether that is so. */
   async hasTypedText(): Promise<boolean> {
+    if (!this.isChanged()) return false;
+    this.#directory.keep();
+    return true;
+  }
+
+  remove(): Promise<void> {
+    return this.#directory.remove();
+  }
+
+  isChanged(): boolean {
     try {
-      const text = await readFile(this.path, 'utf8');
+      const text = readFileSync(this.path, 'utf8');
       return text !== this.#original && text !== '';
     } catch (error) {
       return !isErrno(error, 'ENOENT');
     }
-  }
-
-  remove(): Promise<void> {
-    return rm(dirname(this.path), { recursive: true, force: true });
   }
 }

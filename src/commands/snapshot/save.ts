@@ -36,7 +36,7 @@ const STDOUT = '-';
 export default class SnapshotSave extends ClientCommand {
   static override summary = 'Saves a snapshot of a member to a file';
   static override description =
-    'Saves a snapshot of a member to a file, a pipe, or standard output if the file name is -.\nA file is replaced only by a complete snapshot, and keeps its owner and mode.';
+    'Saves a snapshot of a member to a file, a pipe, or standard output if the file name is -.\nA file is replaced only by a complete snapshot, and keeps its owner. Nobody else can read it.';
   static override knownAs = [
     'save|bgsave [FILE=snapshot.db] => FILE',
     'snapshot add|take|backup',

@@ -8,6 +8,7 @@ import { errorMessage, isError } from '../../base/errors.js';
 import { errnoError, isErrno } from '../../base/platform/errno.js';
 import { failureText } from '../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { withPrivateUmask } from '../../base/platform/files/private-umask.js';
 import { freeAddressSpace } from '../../base/platform/process/address-space.js';
 import { nativeModuleFailure } from '../../base/platform/process/native-module.js';
 import { BackendOpenError } from './backend.js';
@@ -71,7 +72,7 @@ export async function openLmdb(path: string, options: RootDatabaseOptions): Prom
 
 /** Copies the newest commit without its free pages. LMDB would let everybody read the copy. */
 export async function copyCompacted(root: LmdbRoot, path: string): Promise<void> {
-  await root.backup(path, true);
+  await withPrivateUmask(() => root.backup(path, true));
   await chmod(path, 0o600);
 }
 

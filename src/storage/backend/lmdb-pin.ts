@@ -23,7 +23,7 @@ export async function pinLmdbFile(fs: Fs, path: string): Promise<LmdbPin | undef
   try {
     const directory = (await realpath(path)) + PINS_SUFFIX;
     const id = newPinId();
-    return new LmdbPin(directory, id, await open(join(directory, id), 'wx'));
+    return new LmdbPin(directory, id, await open(join(directory, id), 'wx', 0o600));
   } catch (error) {
     if (isSystemError(error)) return undefined;
     throw error;

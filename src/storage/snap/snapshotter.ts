@@ -35,8 +35,6 @@ export interface SnapshotPoint {
   readonly term: number;
 }
 
-/** Permissions before the umask is applied, as in etcd. The log and the database use mode 0600. */
-const SNAPSHOT_MODE = 0o666;
 const MAX_SNAPSHOT_BYTES = 2 ** 31 - 1;
 
 /** The `.snap` files in the snap directory of a member. */
@@ -164,7 +162,6 @@ export class Snapshotter {
       write: true,
       create: true,
       truncate: true,
-      mode: SNAPSHOT_MODE,
     });
     try {
       await file.write([bytes], 0);

@@ -1,11 +1,9 @@
-import { tmpdir } from 'node:os';
 import { counted } from '../../base/counted.js';
 import { errorMessage } from '../../base/errors.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { isSystemError } from '../../base/platform/errno.js';
 import { isNoRoom } from '../../base/platform/files/no-room.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { hasRoom } from '../../base/platform/files/room.js';
+import { temporaryShortage } from '../../base/platform/files/temporary-directory.js';
 import { isRefusedCall, RollbackError } from '../../client/errors.js';
 import { PastEvents } from '../../client/feed/past-events.js';
 import { BATCH_REVISIONS, isRecent } from '../../client/feed/watch-cost.js';
@@ -202,8 +200,11 @@ export class PastReader {
   async #fetch({ from, current }: PastRequest): Promise<void> {
     await this.#drop(this.#copy);
     const bytes = this.#survey?.cost?.snapshotBytes ?? 0;
-    if (!(await hasRoom(nodeFs, tmpdir(), bytes)))
-      return this.#noteObstacle(`TMPDIR has no room for a snapshot of ${humanizeBytes(bytes)}`);
+    const shortage = await temporaryShortage(bytes);
+    if (shortage !== undefined) {
+      const lack = shortage === 'memory' ? 'keeps its files in memory, which has' : 'has';
+      return this.#noteObstacle(`TMPDIR ${lack} no room for a snapshot of ${humanizeBytes(bytes)}`);
+    }
     const revisions = counted(current - from + 1, 'revision');
     try {
       this.#copy = await ClusterCopy.fetch(this.#access, (size) =>

@@ -6,7 +6,7 @@ import { type OperationOptions, runStep } from '../../base/operation.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { realPathOf } from '../../base/platform/files/ownership.js';
 import { missingDirectories } from '../../base/platform/files/paths.js';
-import { guardDirectory } from '../../base/platform/files/room.js';
+import { temporaryDirectory } from '../../base/platform/files/temporary-directory.js';
 import { publishFile } from '../../base/platform/files/whole-file.js';
 import { acquireDirectoryLock } from '../../base/platform/locks/directory-lock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
@@ -44,7 +44,7 @@ import { type SalvagedState, salvageState } from './salvaged-state.js';
  */
 
 /**
- * The ending of the scratch directory. That directory may be inside the target, which must be empty
+ * The ending of the directory that a salvage locks. It may be inside the target, which must be empty
  * for a restore, and a restore overlooks names that end with `.restore.tmp`.
  */
 const SCRATCH_SUFFIX = '.salvage.restore.tmp';
@@ -239,7 +239,7 @@ async function requireUsablePaths(
 }
 
 /**
- * Makes a scratch directory on the same disk as the result, and locks it against a second salvage.
+ * Makes a scratch directory on the same disk as the result, and keeps out a second salvage.
  * If the target exists, it may be a mounted volume, so the scratch directory goes inside it.
  */
 async function scratchDirectory({ fs, to }: SalvageOptions, cleanups: CleanupStack) {
@@ -252,12 +252,9 @@ async function scratchDirectory({ fs, to }: SalvageOptions, cleanups: CleanupSta
   const lock = await acquireDirectoryLock(root);
   cleanups.add(() => fs.removeTree(root));
   cleanups.add(() => lock.release());
-  const scratch = join(root, 'work');
-  // A run that was killed has left its files.
-  await fs.removeTree(scratch);
-  await fs.makeDirectory(scratch, { mode: 0o700 });
-  cleanups.add(guardDirectory(scratch));
-  return scratch;
+  const scratch = await temporaryDirectory('.etcdkit-salvage-', { parent: dirname(root) });
+  cleanups.add(() => scratch.remove());
+  return scratch.path;
 }
 
 /**

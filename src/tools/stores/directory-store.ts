@@ -3,8 +3,8 @@ import { mapInParallel, sha256Of } from '../../base/chunks.js';
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { newPartPath } from '../../base/platform/files/temporary-names.js';
 import { removeIfPresent, WholeFile } from '../../base/platform/files/whole-file.js';
-import type { Random } from '../../base/platform/random/random.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import {
   ABANDONED_MILLIS,
@@ -13,6 +13,7 @@ import {
   publishedFiles,
   type StoreEntry,
 } from './claims.js';
+import { backupOf, snapshotFiles } from './file-names.js';
 import {
   type BackupStore,
   type Claim,
@@ -23,11 +24,7 @@ import {
   type UnpublishedFile,
 } from './store.js';
 
-/**
- * Matches the names of files that are being written. These are hidden and have a random part. The
- * temporary file of a snapshot ends with `.part.part`, because its writer adds a `.part` of its
- * own.
- */
+/** Matches the unfinished files of release 0.2.0 and earlier, whose names have no process id. */
 const UNPUBLISHED = /^\..+\.[0-9a-f]{16}\.part(?:\.part)?$/;
 /** Matches the files of a backup. Whatever is wrong with other files does not concern the store. */
 const OF_BACKUP = /^\.?\d{4}-\d\d-\d\dT[\d.-]+Z\./;
@@ -40,7 +37,6 @@ const READ_BYTES = 1024 * 1024;
 export interface DirectoryStoreOptions {
   readonly fs: Fs;
   readonly clock: Pick<Clock, 'wallMillis'>;
-  readonly random: Random;
   readonly path: string;
 }
 
@@ -49,11 +45,13 @@ export interface DirectoryStoreOptions {
  * file system, because each writes under its own temporary name.
  */
 export class DirectoryStore implements BackupStore, ClaimFiles {
+  readonly directory: string;
   readonly #options: DirectoryStoreOptions;
   readonly #claims = new Claims(this);
 
   constructor(options: DirectoryStoreOptions) {
     this.#options = options;
+    this.directory = options.path;
   }
 
   /**
@@ -67,6 +65,7 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
       await fs.makeDirectory(path, { mode: 0o700 });
       await fs.syncDirectory(dirname(path));
     });
+    await fs.removeLeftovers?.(path);
     const entries = await this.entries();
     for (const { name, ageMillis = 0 } of entries) {
       if (UNPUBLISHED.test(name) && ageMillis > ABANDONED_MILLIS) {
@@ -83,12 +82,6 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
 
   removeBackup(backup: string): Promise<void> {
     return this.#claims.removeBackup(backup);
-  }
-
-  /** Returns the path of a new temporary file in the directory. */
-  temporaryPath(name: string): string {
-    const suffix = this.#options.random.bytes(8).toString('hex');
-    return this.locate(`.${name}.${suffix}.part`);
   }
 
   locate(name: string): string {
@@ -174,9 +167,12 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
 
   async create(name: string): Promise<UnpublishedFile> {
     const path = this.locate(name);
-    const partPath = this.temporaryPath(name);
-    const file = await withStoreError('open', partPath, () =>
-      WholeFile.create(this.#options.fs, path, { partPath, leavesRoom: true }),
+    // A follower writes a small file every few seconds. A name of our own spares these the search for
+    // leftovers, which `prepare` makes, and the lock that a snapshot gets.
+    const isSnapshot = snapshotFiles(backupOf(name) ?? '').includes(name);
+    const naming = isSnapshot ? {} : { partPath: newPartPath(path) };
+    const file = await withStoreError('open', path, () =>
+      WholeFile.create(this.#options.fs, path, { ...naming, leavesRoom: true }),
     );
     return {
       write: (chunk) => withStoreError('write', path, () => file.write([chunk])),

@@ -1,5 +1,4 @@
-import { homedir, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { homedir } from 'node:os';
 import { decodeText, TextError } from '../../base/decode-text.js';
 import { listText } from '../../base/list-text.js';
 import { isErrno } from '../../base/platform/errno.js';
@@ -14,7 +13,6 @@ import { AZURE_KIND } from './azure/azure-kind.js';
 import { trustedAuthorities } from './bucket/authorities.js';
 import type { BucketOptions } from './bucket/bucket.js';
 import { type BucketKind, urlFormOf } from './bucket/bucket-kind.js';
-import { ABANDONED_MILLIS } from './claims.js';
 import { DirectoryStore } from './directory-store.js';
 import { GOOGLE_KIND } from './google/google-kind.js';
 import { remoteAdvice } from './remote-advice.js';
@@ -67,7 +65,7 @@ export async function openStore(location: string): Promise<BackupStore> {
   // A directory with the look of a remote one can be read if it exists.
   if (looksRemote(location) && (await nodeFs.stat(location)) === undefined)
     await requireLocalPath(location, remoteAdvice(location));
-  return new DirectoryStore({ fs: nodeFs, clock: nodeClock, random: nodeRandom, path: location });
+  return new DirectoryStore({ fs: nodeFs, clock: nodeClock, path: location });
 }
 
 /** Like {@link openStore}, for a caller that adds or removes backups. */
@@ -88,29 +86,6 @@ function cloudOf(location: string): Cloud | undefined {
   return CLOUDS.find(({ scheme }) => location.toLowerCase().startsWith(`${scheme}://`));
 }
 
-/** Matches the name of a snapshot in the temporary directory. `SnapshotFile` adds the `.part`. */
-const LOCAL_SNAPSHOT = /^etcdkit-backup-snapshot-[0-9a-f]{16}\.part$/;
-
-/**
- * Returns the path of a new temporary file for the snapshot from which a backup is made. This file
- * is never encrypted. For an encrypted backup it is therefore kept on this machine and outside the
- * store, which others may be able to read. Also removes the snapshots that killed processes left on
- * this machine.
- */
-export async function snapshotPath(store: BackupStore, isEncrypted: boolean): Promise<string> {
-  const directory = tmpdir();
-  for (const name of await nodeFs.readDirectory(directory).catch((): string[] => [])) {
-    if (!LOCAL_SNAPSHOT.test(name)) continue;
-    const path = join(directory, name);
-    const now = nodeClock.wallMillis();
-    // Ignore failures: the snapshots of other users may be neither examined nor removed.
-    const changed = (await nodeFs.changedMillis?.(path).catch(() => now)) ?? now;
-    if (now - changed > ABANDONED_MILLIS) await nodeFs.remove(path).catch(() => {});
-  }
-  if (!isEncrypted) return store.temporaryPath('snapshot');
-  return join(directory, `etcdkit-backup-snapshot-${nodeRandom.bytes(8).toString('hex')}`);
-}
-
 /**
  * The warnings that were already given. The set needs no size limit, because the warnings are about
  * settings of this process, and so are few.
@@ -126,7 +101,6 @@ function bucketOptions(): BucketOptions {
   return {
     environment: nodeEnvironment,
     homeDirectory: homedir(),
-    temporaryDirectory: tmpdir(),
     readText,
     onWarning: warnOnce,
     clock: nodeClock,

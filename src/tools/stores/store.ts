@@ -42,6 +42,8 @@ export interface Claim {
 export interface BackupStore {
   /** Whether each access to a file is a request over the network, as with a bucket. */
   readonly isRemote?: boolean;
+  /** Set if the store is a directory. */
+  readonly directory?: string;
   /**
    * Prepares the store for new backups, and removes what killed processes left there. Throws if the
    * store cannot be used.
@@ -78,8 +80,6 @@ export interface BackupStore {
   remove(name: string): Promise<void>;
   /** Returns the path or URL of a file, for messages to users. */
   locate(name: string): string;
-  /** Returns the path of a new temporary file on this machine, with space for a snapshot. */
-  temporaryPath(name: string): string;
 }
 
 /** The given location is not a valid place for backups. */

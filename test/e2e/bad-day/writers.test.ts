@@ -256,7 +256,7 @@ describe.concurrent('a command that writes', () => {
         if (/An earlier run did not finish|there is no context a /.test(next.stderr)) return ended;
         expect.soft(next.exitCode, `after ${name}: ${next.stderr}`).toBe(success);
         await check(scene, `after ${name}`, [next]);
-        const left = pathsIn(scene.out).filter((each) => /\.etcdkit-.*\.part$/.test(each));
+        const left = pathsIn(scene.out).filter((each) => /\.etcdkit-.*\.(part|tmp)$/.test(each));
         expect.soft(left, `after ${name}`).toEqual([]);
         return ended;
       });

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { errnoError } from '../../../src/base/platform/errno.js';
 import type { Fs } from '../../../src/base/platform/files/fs.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
-import { nodeRandom } from '../../../src/base/platform/random/node-random.js';
+import { newPartPath } from '../../../src/base/platform/files/temporary-names.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { readCatalog } from '../../../src/tools/backup/catalog.js';
 import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
@@ -17,7 +17,7 @@ const DAY = 24 * 60 * 60 * 1000;
 
 function storeAt(path: string, fs: Fs = nodeFs, laterMillis = 0): DirectoryStore {
   const clock = { wallMillis: () => nodeClock.wallMillis() + laterMillis };
-  return new DirectoryStore({ fs, clock, random: nodeRandom, path });
+  return new DirectoryStore({ fs, clock, path });
 }
 
 /** Makes a backup with `keys` keys, dated on the given `day` of January 2026. */
@@ -27,7 +27,7 @@ function backUp(store: DirectoryStore, keys: number, day: number): Promise<Manif
     clock: { ...nodeClock, wallMillis: () => Date.UTC(2026, 0, day) },
     source: sourceOf(snapshotImage(keys)),
     store,
-    temporaryPath: store.temporaryPath('snapshot'),
+    temporaryPath: newPartPath(store.locate('snapshot')),
   });
 }
 

@@ -1,6 +1,7 @@
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { newPartPath } from '../../../src/base/platform/files/temporary-names.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { BackupDamage } from '../../../src/tools/archives/damage.js';
 import { readManifest } from '../../../src/tools/backup/catalog.js';
@@ -28,7 +29,7 @@ const NO_KEYS: DecryptionKeys = { identities: [], passphrase: undefined };
 
 const random = seededRandom(SEED);
 const fs = new MemoryFs();
-const store = new DirectoryStore({ fs, clock: nodeClock, random, path: '/backups' });
+const store = new DirectoryStore({ fs, clock: nodeClock, path: '/backups' });
 const backups: Manifest[] = [];
 const originals = new Map<string, Buffer>();
 let keys: DecryptionKeys;
@@ -62,7 +63,7 @@ function backUp(count: number, reader: EncryptionKeys | undefined): Promise<Mani
     store,
     keys: reader,
     secret: Buffer.alloc(32),
-    temporaryPath: store.temporaryPath('snapshot'),
+    temporaryPath: newPartPath(store.locate('snapshot')),
   });
 }
 

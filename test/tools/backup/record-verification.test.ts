@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
-import { nodeRandom } from '../../../src/base/platform/random/node-random.js';
+import { newPartPath } from '../../../src/base/platform/files/temporary-names.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { BackupDamage } from '../../../src/tools/archives/damage.js';
 import { readManifest } from '../../../src/tools/backup/catalog.js';
@@ -13,9 +13,9 @@ import { snapshotImage, sourceOf } from './support.js';
 
 it('keeps the problem that a drill found until a later drill passes', async () => {
   const fs = new MemoryFs();
-  const store = new DirectoryStore({ fs, clock: nodeClock, random: nodeRandom, path: '/backups' });
+  const store = new DirectoryStore({ fs, clock: nodeClock, path: '/backups' });
   await store.prepare();
-  const temporaryPath = store.temporaryPath('snapshot');
+  const temporaryPath = newPartPath(store.locate('snapshot'));
   const source = sourceOf(snapshotImage(10));
   const { name } = await runBackup({ fs, clock: nodeClock, source, store, temporaryPath });
   const problemAfter = async (damage: BackupDamage | undefined, isDrilled: boolean) => {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { FsOperation } from '../../../src/base/platform/files/memory-fs.js';
-import { nodeRandom } from '../../../src/base/platform/random/node-random.js';
+import { newPartPath } from '../../../src/base/platform/files/temporary-names.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { readCatalog } from '../../../src/tools/backup/catalog.js';
 import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
@@ -21,13 +21,13 @@ beforeEach(async () => {
   fs = new SimulatedFs();
   wallMillis = Date.UTC(2026, 0, 31);
   const clock = { ...nodeClock, wallMillis: () => wallMillis };
-  store = new DirectoryStore({ fs, clock, random: nodeRandom, path: '/backups' });
+  store = new DirectoryStore({ fs, clock, path: '/backups' });
   await store.prepare();
 });
 
 function backUp(source = sourceOf(snapshotImage(100)), signal?: AbortSignal) {
   const clock = { ...nodeClock, wallMillis: () => wallMillis++ };
-  const temporaryPath = store.temporaryPath('snapshot');
+  const temporaryPath = newPartPath(store.locate('snapshot'));
   return runBackup({ fs, clock, source, store, temporaryPath, signal });
 }
 

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { newPartPath } from '../../../src/base/platform/files/temporary-names.js';
 import { nodeRandom } from '../../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { machineSecret } from '../../../src/tools/backup/encryption/machine-secret.js';
@@ -24,7 +25,7 @@ let wallMillis = Date.UTC(2026, 0, 31);
 
 beforeEach(async () => {
   fs = new MemoryFs();
-  store = new DirectoryStore({ fs, clock: nodeClock, random: nodeRandom, path: '/backups' });
+  store = new DirectoryStore({ fs, clock: nodeClock, path: '/backups' });
   await store.prepare();
 });
 
@@ -41,7 +42,7 @@ function backUp(
   const image = bboltImage({ meta: [], ...buckets });
   const snapshot = Buffer.concat([image, createHash('sha256').update(image).digest()]);
   const clock = { ...nodeClock, wallMillis: () => wallMillis++ };
-  const temporaryPath = store.temporaryPath('snapshot');
+  const temporaryPath = newPartPath(store.locate('snapshot'));
   return runBackup({ fs, clock, source: sourceOf(snapshot), store, temporaryPath, ...options });
 }
 

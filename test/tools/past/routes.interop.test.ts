@@ -3,6 +3,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import type { DiskSpace } from '../../../src/base/platform/files/fs.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { Client } from '../../../src/client/client.js';
 import { operation } from '../../../src/client/transactions.js';
@@ -24,8 +25,9 @@ import { type LongHistory, lineOf, startLongHistory } from './long-history.js';
 const FROM_SNAPSHOT = /^Reading [\d,]+ revisions from a snapshot \(.* MB\), because a watch/;
 const APP = prefixRange(Buffer.from('/app/'));
 
-function withoutRoom(): void {
-  const space = { freeBytes: 1e6, totalBytes: 1e10 };
+const NEARLY_FULL = { freeBytes: 1e6, totalBytes: 1e10 };
+
+function withoutRoom(space: DiskSpace = NEARLY_FULL): void {
   const spy = vi.spyOn(nodeFs, 'diskSpace').mockResolvedValue(space);
   onTestFinished(() => spy.mockRestore());
 }
@@ -103,6 +105,14 @@ describeReleases('the long past of a real etcd', ['main', 6, 4, 5], (release) =>
     const all = prefixRange(Buffer.from('/'));
     expect(await read(all)).toEqual(history.expected('/', compacted + 1, current));
     expect(notices).toEqual([expect.stringMatching(/^Warning: .* TMPDIR has no room/)]);
+  });
+
+  it('comes from a paced watch if a snapshot on a tmpfs would use up the memory', async () => {
+    withoutRoom({ freeBytes: 1e10, totalBytes: 1e10, memory: [NEARLY_FULL] });
+    const { notices, read } = sourceOf(history.root);
+    const all = prefixRange(Buffer.from('/'));
+    expect(await read(all)).toEqual(history.expected('/', compacted + 1, current));
+    expect(notices).toEqual([expect.stringContaining('TMPDIR keeps its files in memory')]);
   });
 
   it('comes without a snapshot or a warning for one key, or for keys that seldom change', async () => {

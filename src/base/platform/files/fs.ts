@@ -24,11 +24,25 @@ export interface FileStat {
   readonly mode: number;
 }
 
-/** Result of {@link Fs.diskSpace}. */
-export interface DiskSpace {
+/** The size of a disk or of the memory. */
+export interface Space {
   /** Without the blocks that only root may use. */
   readonly freeBytes: number;
   readonly totalBytes: number;
+}
+
+/** Result of {@link Fs.diskSpace}. */
+export interface DiskSpace extends Space {
+  /** Set if files are kept in memory: that of the machine, and of each cgroup that limits it. */
+  readonly memory?: readonly Space[];
+}
+
+/** Result of {@link Fs.hold}. */
+export interface Hold {
+  /** The name that the file or directory has from now on. */
+  readonly path: string;
+  /** Further calls do nothing. */
+  release(): void;
 }
 
 /** Who may use a file. */
@@ -129,6 +143,18 @@ export interface Fs {
   giveToOwner?(directory: string, paths: readonly string[], isParent: boolean): Promise<void>;
   /** Removes a path when this process ends. Returns a function that cancels this. */
   removeAtExit?(path: string): () => void;
+  /**
+   * Shows other processes, also in other containers, that a new path with a name from
+   * `temporary-names.ts` is in use. That may start a program, so it is not for every small file.
+   */
+  hold?(path: string): Promise<Hold>;
+  /**
+   * Removes the unfinished files and temporary directories that killed processes of this user have
+   * left in a directory. What cannot be examined or removed stays.
+   * @param ownPath something that this process has just created there. Some network file systems
+   *   give all files to another user. The call then removes that user's, and otherwise does nothing
+   */
+  removeLeftovers?(directory: string, ownPath?: string): Promise<void>;
   /**
    * Makes changes to the entries of a directory (creations, renames, removals) durable, if the file
    * system has a way to.

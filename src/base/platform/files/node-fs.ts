@@ -2,17 +2,19 @@ import * as fs from 'node:fs';
 import * as fsPromises from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { isErrno } from '../errno.js';
+import { retryWhileInUse } from '../in-use.js';
 import { IS_LINUX, IS_WINDOWS } from '../system.js';
 import { giveToOwner } from './directory-owner.js';
 import { diskSpace, diskSpaceSync } from './disk-space.js';
 import type { FileAccess, FileHandle, FileStat, Fs, OpenOptions } from './fs.js';
+import { hold, removeLeftovers } from './leftovers.js';
 import { readPipe } from './pipes.js';
 import { placeOf, setAccess } from './places.js';
 import { removeAtExit } from './removal-at-exit.js';
 import { guardFile, isInGuardedDirectory } from './room.js';
 import { readFully } from './sync-file.js';
 import { syncHandle } from './sync-handle.js';
-import { retryWhileInUse, syncWindowsDirectory } from './windows-files.js';
+import { syncWindowsDirectory } from './windows-files.js';
 
 const DEFAULT_FILE_MODE = 0o600;
 const PERMISSION_BITS = 0o7777;
@@ -57,6 +59,8 @@ export const nodeFs: Fs = {
   readPipe,
   giveToOwner,
   removeAtExit,
+  hold,
+  removeLeftovers,
   link: (from, to) => fsPromises.link(from, to),
   remove: (path) => whenUnused(() => fsPromises.unlink(path)),
   removeTree: (path) => whenUnused(() => fsPromises.rm(path, { recursive: true, force: true })),

@@ -7,15 +7,16 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
 /** A write that is under way can create a file while its directory is being removed. */
 const RETRIES = 3;
 
-const paths = new Set<string>();
+const paths = new Map<string, (() => boolean) | undefined>();
 
 /**
  * Removes a file or a directory when the process exits or a signal ends it. Returns a function that
  * cancels this.
+ * @param isKept is asked at that moment, and prevents the removal with true
  */
-export function removeAtExit(path: string): () => void {
+export function removeAtExit(path: string, isKept?: () => boolean): () => void {
   if (paths.size === 0) listen();
-  paths.add(path);
+  paths.set(path, isKept);
   return () => {
     if (paths.delete(path) && paths.size === 0) stopListening();
   };
@@ -38,7 +39,9 @@ function stopListening(): void {
 }
 
 function removeAll(): void {
-  for (const path of paths) rmSync(path, { recursive: true, force: true, maxRetries: RETRIES });
+  for (const [path, isKept] of paths) {
+    if (isKept?.() !== true) rmSync(path, { recursive: true, force: true, maxRetries: RETRIES });
+  }
 }
 
 /**

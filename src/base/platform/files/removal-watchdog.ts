@@ -30,7 +30,7 @@ export function startWatchdog(path: string): () => void {
     // In a session of its own, so that signals to this process group do not reach it.
     detached: true,
   });
-  // On a system without a shell, only `removeAtExit` removes the directory.
+  // On a system without a shell, the next run removes the directory.
   shell.on('error', () => {});
   shell.unref();
   return () => shell.kill();

@@ -2,13 +2,14 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, resolve, sep } from 'node:path';
 import { humanizeBytes } from '../../go-format.js';
 import { isErrno } from '../errno.js';
-import type { DiskSpace, FileHandle, Fs } from './fs.js';
+import type { DiskSpace, FileHandle, Fs, Space } from './fs.js';
 import { NoRoomError } from './no-room.js';
 
 /*
  * Keeps temporary files and backups from filling a disk. It may be etcd's disk too, and etcd exits
  * if it gets no block. A file in a `temporaryDirectory` is guarded as soon as it is opened, and a
- * `WholeFile` if it has `leavesRoom`.
+ * `WholeFile` if it has `leavesRoom`. A tmpfs may be larger than the memory that is left, and filling
+ * it has the kernel kill a program, perhaps etcd. So there the memory counts as one more disk.
  */
 
 /** For etcd's next WAL file of 64 MB, and for its database, which grows in steps of 16 MiB. */
@@ -37,10 +38,17 @@ export function isInGuardedDirectory(path: string): boolean {
   return guardedDirectoryOf(path) !== undefined;
 }
 
-/** Whether a guarded file of this size fits into a directory. True if the system does not tell. */
-export async function hasRoom(fs: Fs, directory: string, bytes: number): Promise<boolean> {
-  const space = await fs.diskSpace?.(directory);
-  return space === undefined || bytes <= usableBytes(fs, space);
+/** What a file lacks: room on its disk, or the memory that holds the files of a tmpfs. */
+export type Shortage = 'disk' | 'memory';
+
+/** Returns undefined if a guarded file of this size fits, or if the system does not tell. */
+export async function shortageFor(
+  fs: Fs,
+  directory: string,
+  bytes: number,
+): Promise<Shortage | undefined> {
+  const space = tightest(await fs.diskSpace?.(directory));
+  return space === undefined || bytes <= usableBytes(fs, space) ? undefined : space.kind;
 }
 
 /**
@@ -48,7 +56,7 @@ export async function hasRoom(fs: Fs, directory: string, bytes: number): Promise
  * @throws NoRoomError
  */
 export async function requireRoom(fs: Fs, path: string, bytes: number): Promise<void> {
-  const space = await fs.diskSpace?.(dirname(path));
+  const space = tightest(await fs.diskSpace?.(dirname(path)));
   if (space !== undefined && bytes > usableBytes(fs, space))
     throw noRoom(path, space, `${humanizeBytes(bytes)} are needed, `);
 }
@@ -95,8 +103,9 @@ export class RoomGuard {
     else this.#takeFrom(this.#fs.diskSpaceSync?.(dirname(this.#path)), bytes);
   }
 
-  #takeFrom(space: DiskSpace | undefined, bytes: number): void {
+  #takeFrom(disk: DiskSpace | undefined, bytes: number): void {
     const fs = this.#fs;
+    const space = tightest(disk);
     if (space !== undefined && bytes > usableBytes(fs, space)) throw noRoom(this.#path, space);
     const spare = space === undefined ? CHECK_BYTES : space.freeBytes - reserveOf(space) - bytes;
     this.#grantedBytes = Math.max(0, Math.min(spare, CHECK_BYTES));
@@ -104,7 +113,21 @@ export class RoomGuard {
   }
 }
 
-function reserveOf({ totalBytes }: DiskSpace): number {
+interface Limit extends Space {
+  readonly kind: Shortage;
+}
+
+/** Returns the limit that a growing file meets first. */
+function tightest(disk: DiskSpace | undefined): Limit | undefined {
+  if (disk === undefined) return undefined;
+  const spare = (space: Space): number => space.freeBytes - reserveOf(space);
+  return (disk.memory ?? []).reduce<Limit>(
+    (least, memory) => (spare(memory) < spare(least) ? { ...memory, kind: 'memory' } : least),
+    { ...disk, kind: 'disk' },
+  );
+}
+
+function reserveOf({ totalBytes }: Space): number {
   return Math.min(RESERVE_BYTES, Math.floor(totalBytes * RESERVE_SHARE));
 }
 
@@ -112,7 +135,7 @@ function takenBytes(fs: Fs): number {
   return takenFromReserve.get(fs) ?? 0;
 }
 
-function usableBytes(fs: Fs, space: DiskSpace): number {
+function usableBytes(fs: Fs, space: Space): number {
   const reserved = Math.min(space.freeBytes, reserveOf(space));
   const taken = takenBytes(fs);
   // Even a small job leaves half of what it found of the reserve.
@@ -120,17 +143,22 @@ function usableBytes(fs: Fs, space: DiskSpace): number {
   return space.freeBytes - reserved + Math.max(0, allowed - taken);
 }
 
-function noRoom(path: string, space: DiskSpace, needed = ''): NoRoomError {
+function noRoom(path: string, space: Limit, needed = ''): NoRoomError {
   const [free, reserve] = [space.freeBytes, reserveOf(space)].map(humanizeBytes);
-  const sizes = `${needed}${free} are free, and ${reserve} are kept in reserve`;
-  return new NoRoomError(path, ` (${sizes})${adviceFor(path)}`);
+  const left =
+    space.kind === 'memory'
+      ? `the directory keeps its files in memory, of which ${free} are available`
+      : `${free} are free`;
+  const sizes = `${needed}${left}, and ${reserve} are kept in reserve`;
+  return new NoRoomError(path, ` (${sizes})${adviceFor(path, space.kind)}`);
 }
 
 /** Names TMPDIR if that has decided where the file is. A user's unfinished file has a hidden name. */
-function adviceFor(path: string): string {
+function adviceFor(path: string, kind: Shortage = 'disk'): string {
   const top = guardedDirectoryOf(path) ?? resolve(path);
   const isTemporary = dirname(top) === resolve(tmpdir()) && basename(top).startsWith('etcdkit-');
-  return isTemporary ? '; set TMPDIR to a directory with more room' : '';
+  const better = kind === 'memory' ? 'on a disk, such as /var/tmp' : 'with more room';
+  return isTemporary ? `; set TMPDIR to a directory ${better}` : '';
 }
 
 function guardedDirectoryOf(path: string): string | undefined {

@@ -1,9 +1,12 @@
 import { dirname } from 'node:path';
 import { errnoError, isErrno, isSystemError } from '../errno.js';
-import type { FileAccess, FileHandle, Fs, OpenOptions } from './fs.js';
-import { newPartPath, removeAbandonedParts } from './part-files.js';
+import type { FileAccess, FileHandle, Fs, Hold, OpenOptions } from './fs.js';
 import { guardFile, isInGuardedDirectory } from './room.js';
+import { newPartPath } from './temporary-names.js';
 import { Writeback } from './writeback.js';
+
+const PRIVATE = 0o600;
+const OWNER_BITS = 0o700;
 
 /** Opens a file for the time of `work`. */
 export async function withOpenFile<T>(
@@ -34,11 +37,14 @@ export async function readBytes(fs: Fs, path: string, maxBytes?: number): Promis
 }
 
 export interface WholeFileOptions {
-  /** Permissions of a file that replaces none, before the umask is applied. Default 0o600. */
-  readonly mode?: number;
+  /**
+   * Only for a file without data or keys, which others must read: its permissions before the umask
+   * is applied. If it replaces a file, it gets that one's.
+   */
+  readonly sharedMode?: number | undefined;
   /** Fail with EEXIST if anything has the name, at the start or at the end. */
   readonly isNew?: boolean;
-  /** Owner and mode of the file. Default: those of the file that it replaces. */
+  /** Owner and mode of the file. Default: the owner of the file that it replaces, alone. */
   readonly access?: FileAccess;
   /** Fail with EPERM if the file cannot get that owner. Default: `onWarning` is called. */
   readonly needsOwner?: boolean;
@@ -54,7 +60,8 @@ export interface WholeFileOptions {
  * name when it is complete and durable. So readers, a second writer, and whoever looks after a
  * crash find the whole old file or a whole new one.
  *
- * - A replaced file keeps its owner and mode, and a symbolic link keeps pointing to it.
+ * - Only its owner can read it, even if it replaces a file that others could read.
+ * - A replaced file keeps its owner, and a symbolic link keeps pointing to it.
  * - A pipe, a device or a name such as /dev/stdout is written to, and never replaced.
  * - The hidden file is removed when the process ends. After SIGKILL the next writer removes it.
  *
@@ -65,23 +72,34 @@ export class WholeFile {
   readonly handle: FileHandle;
   /** Whether the bytes go straight to a pipe or a device, and so cannot be taken back. */
   readonly isStream: boolean;
+  /** Where the bytes are until `publish`. */
+  readonly partPath: string;
   readonly #fs: Fs;
   readonly #path: string;
   readonly #options: WholeFileOptions;
   readonly #keepAtExit: (() => void) | undefined;
+  readonly #hold: Hold | undefined;
   readonly #writeback: Writeback;
   #size = 0;
   #closed: Promise<void> | undefined;
 
-  private constructor(fs: Fs, path: string, handle: FileHandle, options: WholeFileOptions) {
+  private constructor(
+    fs: Fs,
+    path: string,
+    handle: FileHandle,
+    options: WholeFileOptions,
+    hold?: Hold,
+  ) {
     this.#fs = fs;
     this.#path = path;
     this.#options = options;
     this.handle = handle;
+    this.partPath = hold?.path ?? handle.path;
+    this.#hold = hold;
     this.#writeback = new Writeback(handle);
     this.isStream = handle.path === path;
     const isOurs = !this.isStream && options.partPath === undefined;
-    this.#keepAtExit = isOurs ? fs.removeAtExit?.(handle.path) : undefined;
+    this.#keepAtExit = isOurs ? fs.removeAtExit?.(this.partPath) : undefined;
   }
 
   /** For a named pipe, this waits for a reader. The caller ends with `publish` or `discard`. */
@@ -91,23 +109,36 @@ export class WholeFile {
     if (existing?.isDirectory) throw errnoError('EISDIR', 'open', path);
     const place = (await fs.placeOf?.(path)) ?? { path };
     if ('openStream' in place) return new WholeFile(fs, path, await place.openStream(), options);
-    if (options.partPath === undefined) await removeAbandonedParts(fs, dirname(place.path));
-    const access = options.access ?? place.access;
+    const { partPath, sharedMode, leavesRoom } = options;
+    const directory = dirname(place.path);
+    if (partPath === undefined) await fs.removeLeftovers?.(directory);
+    const access =
+      options.access ?? (sharedMode === undefined ? ownerAlone(place.access) : place.access);
     const handle = await fs
-      .open(options.partPath ?? newPartPath(place.path), {
+      .open(partPath ?? newPartPath(place.path), {
         read: true,
         write: true,
         exclusive: true,
-        mode: access === undefined ? (options.mode ?? 0o600) : 0o600,
+        mode: access === undefined ? (sharedMode ?? PRIVATE) : PRIVATE,
       })
       .catch(renamingError(path));
-    if (options.leavesRoom && !isInGuardedDirectory(handle.path)) guardFile(fs, handle);
-    return new WholeFile(fs, place.path, handle, { ...options, ...(access && { access }) });
-  }
-
-  /** Where the bytes are until `publish`. */
-  get partPath(): string {
-    return this.handle.path;
+    const isGuarded = isInGuardedDirectory(handle.path);
+    if (leavesRoom && !isGuarded) guardFile(fs, handle);
+    const settings = { ...options, ...(access && { access }) };
+    const file = (hold?: Hold) => new WholeFile(fs, place.path, handle, settings, hold);
+    if (partPath !== undefined || isGuarded) return file();
+    const cancelRemoval = fs.removeAtExit?.(handle.path);
+    const prepare = async (): Promise<Hold | undefined> => {
+      await fs.removeLeftovers?.(directory, handle.path);
+      // Large leftovers would fill the disk, so they must go at once, also in a new container.
+      return leavesRoom ? fs.hold?.(handle.path) : undefined;
+    };
+    return prepare()
+      .finally(cancelRemoval)
+      .then(file, async (error: unknown) => {
+        await file().discard();
+        return renamingError(path)(error);
+      });
   }
 
   /** Appends bytes. Wait for one call before the next. */
@@ -122,11 +153,16 @@ export class WholeFile {
   /** Makes the file durable and gives it its name. After a failure, call `discard`. */
   async publish(): Promise<void> {
     try {
+      // After a kill, this user's next run removes only this user's files. So the long wait for the
+      // disk comes before the file changes hands.
+      const owner = this.#options.access?.uid;
+      if (owner !== undefined && owner !== process.geteuid?.()) await this.handle.datasync();
       await giveAccess(this.handle, this.#path, this.#options);
       await this.#writeback.finish();
       await this.#close();
       if (!this.isStream) await moveIntoPlace(this.#fs, this.partPath, this.#path, this.#options);
       this.#keepAtExit?.();
+      this.#hold?.release();
     } catch (error) {
       renamingError(this.#path)(error);
     }
@@ -137,6 +173,7 @@ export class WholeFile {
     await this.#writeback.settled();
     // A network file system repeats a failed write's error here, when the bytes no longer matter.
     await Promise.allSettled([this.#close()]);
+    this.#hold?.release();
     if (!this.isStream) await removeIfPresent(this.#fs, this.partPath);
     this.#keepAtExit?.();
   }
@@ -184,10 +221,10 @@ export async function publishFile(
   fs: Fs,
   written: string,
   path: string,
-  options: Omit<WholeFileOptions, 'mode' | 'partPath' | 'access'> = {},
+  options: Omit<WholeFileOptions, 'sharedMode' | 'partPath' | 'access'> = {},
 ): Promise<void> {
   const place = await fs.placeOf?.(path);
-  const access = place !== undefined && 'access' in place ? place.access : undefined;
+  const access = place !== undefined && 'access' in place ? ownerAlone(place.access) : undefined;
   const opening = { read: true, write: true, refusesLink: true };
   await withOpenFile(fs, written, opening, async (handle) => {
     await giveAccess(handle, path, { ...options, ...(access && { access }) });
@@ -205,6 +242,10 @@ export async function removeIfPresent(fs: Fs, path: string): Promise<boolean> {
     if (isErrno(error, 'ENOENT')) return false;
     throw error;
   }
+}
+
+function ownerAlone(access: FileAccess | undefined): FileAccess | undefined {
+  return access && { ...access, mode: access.mode & OWNER_BITS };
 }
 
 async function giveAccess(

@@ -115,7 +115,7 @@ async function announce(path: string, flock: Flock): Promise<Release> {
 async function placeMarker(path: string): Promise<Release | undefined> {
   const marker = join(path, MARKER_NAME);
   try {
-    await fs.mkdir(marker);
+    await fs.mkdir(marker, 0o700);
   } catch (error) {
     if (isErrno(error, 'ENOSPC', 'EDQUOT')) return undefined;
     if (!isErrno(error, 'EEXIST')) throw error;

@@ -1,7 +1,7 @@
 import { closeSync, constants, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { isErrno } from '../errno.js';
-import { retryWhileInUse } from '../files/windows-files.js';
+import { retryWhileInUse } from '../in-use.js';
 
 /** Flags of libuv that Node.js passes on without naming them. */
 export const OPEN_UNSHARED = 0x1000_0000;

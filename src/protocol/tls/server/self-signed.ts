@@ -47,9 +47,9 @@ export async function selfSignedPair(options: SelfSignedOptions): Promise<PairFi
     'certificate-validity-bound-not-after': new Date(notAfterMillis).toISOString(),
   });
   const { certificate, key } = await generate(options, notAfterMillis);
-  await replaceFile(fs, files.certFile, certificate, { mode: 0o644 });
+  await replaceFile(fs, files.certFile, certificate, { sharedMode: 0o644 });
   logger.info('created cert file', { path: files.certFile });
-  await replaceFile(fs, files.keyFile, key, { mode: 0o600 });
+  await replaceFile(fs, files.keyFile, key);
   logger.info('created key file', { path: files.keyFile });
   return files;
 }

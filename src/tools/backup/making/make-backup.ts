@@ -1,12 +1,19 @@
+import { join } from 'node:path';
 import { errorMessage } from '../../../base/errors.js';
 import { DAY, lengthText } from '../../../base/period.js';
+import { isSystemError } from '../../../base/platform/errno.js';
+import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import {
+  type TemporaryDirectory,
+  temporaryDirectory,
+} from '../../../base/platform/files/temporary-directory.js';
 import { nodeRandom } from '../../../base/platform/random/node-random.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { Compression } from '../../archives/compression-kind.js';
 import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
+import { SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
 import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
-import { snapshotPath } from '../../stores/open-store.js';
 import { type BackupStore, isFileRefusal, unlessRefused } from '../../stores/store.js';
 import { isInFuture } from '../backup-order.js';
 import { latestBackup, readCatalog } from '../catalog.js';
@@ -280,12 +287,12 @@ async function storeBackup(
     files = await inclusion?.store(store, { name, revision });
     return files?.archive?.file;
   };
-  const temporaryPath = await snapshotPath(store, keys !== undefined);
+  const temporary = await snapshotDirectory(job);
+  const temporaryPath = join(temporary.path, 'snapshot');
   // On abort, remove the temporary file at once, because a server may terminate this thread before
   // it has finished checking a large snapshot. The file may be open, or already be gone.
   const remove = (): void => void nodeFs.remove(`${temporaryPath}.part`).catch(() => {});
   signal.addEventListener('abort', remove, { once: true });
-  const keepAtExit = nodeFs.removeAtExit?.(`${temporaryPath}.part`);
   try {
     const manifest = await runBackup({
       fs: nodeFs,
@@ -305,8 +312,22 @@ async function storeBackup(
     return { manifest, earlier: origin.earlier, files };
   } finally {
     signal.removeEventListener('abort', remove);
-    keepAtExit?.();
+    await temporary.remove();
   }
+}
+
+/**
+ * Makes the directory for the snapshot from which a backup is made. That file is never encrypted. For
+ * an encrypted backup it therefore stays out of the store, whose volume others may be able to read.
+ */
+async function snapshotDirectory({ store, keys }: BackupJob): Promise<TemporaryDirectory> {
+  const parent = keys === undefined ? store.directory : undefined;
+  const prefix = parent === undefined ? 'etcdkit-backup-' : '.etcdkit-backup-';
+  return temporaryDirectory(prefix, { parent }).catch((error: unknown) => {
+    if (!isSystemError(error)) throw error;
+    const text = fileErrorText('mkdir', error.path ?? '', error);
+    throw new SnapshotSaveError(`could not write snapshot: ${text}`, error);
+  });
 }
 
 /** Returns the backups with which a new one is compared. */

@@ -81,7 +81,7 @@ export async function updateMetricsFile(
   metrics.restore(await readSmallFile(fs, path));
   if (outcome !== undefined) gauges[what].record(outcome);
   if (restorable !== undefined) gauges.restorable.record(restorable);
-  await replaceFile(fs, path, metrics.text(), { mode: FILE_MODE });
+  await replaceFile(fs, path, metrics.text(), { sharedMode: FILE_MODE });
 }
 
 async function readSmallFile(fs: Fs, path: string): Promise<string> {

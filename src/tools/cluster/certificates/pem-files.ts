@@ -129,9 +129,21 @@ export async function findPemFiles(paths: readonly string[]): Promise<PemFile[]>
 }
 
 /**
+ * Returns the mode of a file after its renewal. A private key is closed to other users. Its group
+ * keeps its rights, because that is how an administrator gives a key to a service.
+ */
+export function renewedMode(file: PemFile): number {
+  return file.stats.mode & (hasKey(file) ? 0o770 : 0o777);
+}
+
+function hasKey({ pem }: PemFile): boolean {
+  return pem.includes('PRIVATE KEY-----');
+}
+
+/**
  * Replaces the certificates of a file, one for one, and keeps the rest of its text, its owner and
- * its mode. Readers, and whoever looks after a crash, find the whole old or the whole new file. A
- * copy of the old file is kept in the same directory.
+ * its {@link renewedMode}. Readers, and whoever looks after a crash, find the whole old or the whole
+ * new file. A copy of the old file is kept in the same directory; with a key, for its owner alone.
  * @returns the path of the old contents
  * @throws ErrnoException
  */
@@ -148,8 +160,9 @@ export async function replaceCertificates(
   // The name of the copy has a hash of its contents, so a later renewal never overwrites an earlier
   // copy with different contents.
   const oldPath = `${realPath}.${createHash('sha256').update(bytes).digest('hex').slice(0, 12)}.old`;
-  const access = { uid: stats.uid, gid: stats.gid, mode: stats.mode & 0o777 };
-  await replaceFile(nodeFs, oldPath, bytes, { access, needsOwner: true });
+  const access = { uid: stats.uid, gid: stats.gid, mode: renewedMode(file) };
+  const ofCopy = hasKey(file) ? { ...access, mode: access.mode & 0o700 } : access;
+  await replaceFile(nodeFs, oldPath, bytes, { access: ofCopy, needsOwner: true });
   await replaceFile(nodeFs, realPath, Buffer.from(text, 'latin1'), { access, needsOwner: true });
   return oldPath;
 }

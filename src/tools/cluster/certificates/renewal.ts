@@ -1,6 +1,7 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { errorMessage } from '../../../base/errors.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import { accessOfOthers } from '../../../base/platform/files/user-files.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { loadPrivateKey } from '../../../protocol/tls/key-pair.js';
 import { type Certificate, parseCertificate } from '../../../protocol/tls/x509/certificate.js';
@@ -21,7 +22,7 @@ import {
   requireAccepted,
   shortTermWarning,
 } from './authority.js';
-import { findPemFiles, type PemFile, replaceCertificates } from './pem-files.js';
+import { findPemFiles, type PemFile, renewedMode, replaceCertificates } from './pem-files.js';
 
 /*
  * The work of `cert renew`: signs existing certificates again with a new period of validity, and
@@ -84,6 +85,13 @@ export async function renewCertificates(
   const paths = [...request.paths, ...named.flatMap((files) => [files.certFile, files.keyFile])];
   const { renewals, warnings } = planRenewal(await findPemFiles(paths), request);
   for (const warning of warnings) request.onWarning?.(warning);
+  for (const { file, certificates } of renewals) {
+    const lostRights = file.stats.mode & ~renewedMode(file);
+    if (certificates === undefined || !accessOfOthers(lostRights).reads) continue;
+    request.onWarning?.(
+      `every user can read the private key in ${file.name}. After the renewal only its owner and its group can, so a service that uses it must be one of them`,
+    );
+  }
   return replaceFiles(renewals, request);
 }
 

@@ -1,9 +1,11 @@
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
+import { CleanupStack } from '../../../base/cleanup-stack.js';
 import { quoteGo } from '../../../base/go-format.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { missingDirectories, withoutEndingSeparators } from '../../../base/platform/files/paths.js';
+import { temporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
 
 /** A restore was refused or failed. `message` is etcd's text, if etcd has this error. */
 export class RestoreError extends Error {
@@ -18,8 +20,8 @@ export class RestoreError extends Error {
 }
 
 const STAGE_SUFFIX = '.restore.tmp';
-/** The start of the name of a directory in which a snapshot is unpacked for a restore. */
-const UNPACKED_PREFIX = '.etcdkit-unpacked-';
+/** The start of the names of our temporary directories in or beside a data directory. */
+const TEMPORARY_PREFIX = '.etcdkit-';
 /** A new ext4 volume has this directory, and still counts as an empty data directory. */
 const LOST_AND_FOUND = 'lost+found';
 const DIRECTORY_MODE = 0o700;
@@ -34,25 +36,24 @@ export type TakeDirectory = (path: string) => Promise<{ release(): Promise<void>
  *
  * The stage is normally beside the data directory. If the data directory exists and is empty, the
  * stage is inside it, because a mounted volume cannot be replaced by renaming. A separate WAL
- * directory gets a stage of its own, beside its final location.
+ * directory gets a stage of its own, beside its final location. An empty directory with a fixed
+ * name is locked, which keeps out a second restore.
  */
 export class RestoreTarget {
   /** Temporary paths of the snap directory and the WAL directory. Their parents exist. */
   readonly snapDirectory: string;
   readonly walDirectory: string;
   readonly #fs: Fs;
-  readonly #stages: StagePlan['stages'];
   /** The renames that complete the restore, in this order. */
   readonly #moves: readonly Move[];
   readonly #handOver: StagePlan['handOver'];
-  readonly #lock: { release(): Promise<void> } | undefined;
+  readonly #cleanups: CleanupStack;
 
-  private constructor(fs: Fs, plan: StagePlan, lock: { release(): Promise<void> } | undefined) {
+  private constructor(fs: Fs, plan: StagePlan, cleanups: CleanupStack) {
     this.#fs = fs;
-    this.#stages = plan.stages;
     this.#moves = plan.moves;
     this.#handOver = plan.handOver;
-    this.#lock = lock;
+    this.#cleanups = cleanups;
     this.snapDirectory = plan.snapDirectory;
     this.walDirectory = plan.walDirectory;
   }
@@ -82,20 +83,18 @@ export class RestoreTarget {
     walDirectory: string,
     takeDirectory?: TakeDirectory,
   ): Promise<RestoreTarget> {
-    const plan = await planStage(fs, dataDirectory, walDirectory);
-    const [stage] = plan.stages;
-    await makeDirectory(fs, stage);
-    const lock = await takeDirectory?.(stage);
+    await removeLeftoversAbove(fs, dataDirectory);
+    const cleanups = new CleanupStack();
     try {
-      for (const { from } of plan.moves) await fs.removeTree(from);
+      const places = { data: dataDirectory, wal: walDirectory };
+      const plan = await makeStages(fs, places, cleanups, takeDirectory);
       await makeDirectory(fs, plan.snapDirectory);
       await makeDirectory(fs, dirname(plan.walDirectory));
+      return new RestoreTarget(fs, plan, cleanups);
     } catch (error) {
-      await lock?.release();
-      for (const each of plan.stages) await fs.removeTree(each);
+      await cleanups.unwind();
       throw error;
     }
-    return new RestoreTarget(fs, plan, lock);
   }
 
   /**
@@ -123,8 +122,7 @@ export class RestoreTarget {
 
   /** Removes all temporary directories. */
   async discard(): Promise<void> {
-    await this.#lock?.release();
-    for (const stage of this.#stages) await this.#fs.removeTree(stage);
+    await this.#cleanups.unwind();
   }
 }
 
@@ -134,8 +132,6 @@ interface Move {
 }
 
 interface StagePlan {
-  /** Temporary directories, which are removed at the end. The first one is locked. */
-  readonly stages: readonly [string, ...string[]];
   readonly snapDirectory: string;
   readonly walDirectory: string;
   readonly moves: readonly Move[];
@@ -146,30 +142,66 @@ interface StagePlan {
   readonly handOver: () => Promise<void>;
 }
 
-async function planStage(fs: Fs, data: string, wal: string): Promise<StagePlan> {
+/** Locks the data directory's name, and makes the stages. */
+async function makeStages(
+  fs: Fs,
+  { data, wal }: { readonly data: string; readonly wal: string },
+  cleanups: CleanupStack,
+  takeDirectory: TakeDirectory | undefined,
+): Promise<StagePlan> {
   const exists = (await fs.stat(data)) !== undefined;
-  const stage = exists
+  const locked = exists
     ? join(data, STAGE_SUFFIX)
     : `${withoutEndingSeparators(data)}${STAGE_SUFFIX}`;
   const root = exists ? join(data, 'member') : data;
   const topOf = async (path: string) => (await missingDirectories(fs, path)).at(-1) ?? path;
   const tops = [await topOf(root), await topOf(wal)] as const;
   const handOver = async () => fs.giveToOwner?.(dirname(tops[0]), tops, !exists);
-  const made = join(stage, 'made');
+  await makeDirectory(fs, locked);
+  const lock = await takeDirectory?.(locked);
+  cleanups.add(() => fs.removeTree(locked));
+  cleanups.add(async () => lock?.release());
+  const made = await stageBeside(fs, locked, cleanups);
   const member = exists ? made : join(made, 'member');
   const snapDirectory = join(member, 'snap');
   const below = relative(root, wal);
   if (below !== '' && !below.startsWith('..') && !isAbsolute(below)) {
     const moves = [{ from: made, to: root }];
-    return { stages: [stage], snapDirectory, walDirectory: join(made, below), moves, handOver };
+    return { snapDirectory, walDirectory: join(made, below), moves, handOver };
   }
-  const walStage = `${withoutEndingSeparators(wal)}${STAGE_SUFFIX}`;
-  const walDirectory = join(walStage, 'made');
+  const walName = `${withoutEndingSeparators(wal)}${STAGE_SUFFIX}`;
+  cleanups.add(() => fs.removeTree(walName));
+  await makeDirectory(fs, walName);
+  const walDirectory = await stageBeside(fs, walName, cleanups);
   const moves = [
     { from: walDirectory, to: wal },
     { from: made, to: root },
   ];
-  return { stages: [stage, walStage], snapDirectory, walDirectory, moves, handOver };
+  return { snapDirectory, walDirectory, moves, handOver };
+}
+
+/** Returns a free path on the file system of a directory with a fixed name. */
+async function stageBeside(fs: Fs, fixed: string, cleanups: CleanupStack): Promise<string> {
+  const inFixed = join(fixed, 'made');
+  // A killed run on a simulated disk, or one of release 0.2.0, has left its files there.
+  await fs.removeTree(inFixed);
+  // Only the machine's own file system has temporary directories.
+  if (fs.hold === undefined) return inFixed;
+  const options = { parent: dirname(fixed), leavesRoom: false };
+  const stage = await temporaryDirectory(`${TEMPORARY_PREFIX}restore-`, options).catch(
+    (error: unknown) => {
+      throw new RestoreError(fileErrorText('mkdir', fixed, error), error);
+    },
+  );
+  cleanups.add(() => stage.remove());
+  return join(stage.path, 'made');
+}
+
+/** A killed run has unpacked in the nearest directory that existed then, which may be any above. */
+async function removeLeftoversAbove(fs: Fs, data: string): Promise<void> {
+  for (let at = resolve(data); dirname(at) !== at; at = dirname(at)) {
+    await fs.removeLeftovers?.(dirname(at));
+  }
 }
 
 /** Whether a server has run in a data directory, or a restore into it is complete. */
@@ -184,7 +216,7 @@ async function isFree(fs: Fs, directory: string): Promise<boolean> {
   if (!stat.isDirectory) return false;
   const names = await fs.readDirectory(directory).catch(() => undefined);
   const isIgnored = (name: string): boolean =>
-    name === LOST_AND_FOUND || name.endsWith(STAGE_SUFFIX) || name.startsWith(UNPACKED_PREFIX);
+    name === LOST_AND_FOUND || name.endsWith(STAGE_SUFFIX) || name.startsWith(TEMPORARY_PREFIX);
   return names?.every(isIgnored) ?? false;
 }
 
@@ -200,7 +232,7 @@ export async function unpackingPrefix(fs: Fs, dataDirectory: string): Promise<st
     let parent = resolve(dataDirectory);
     while ((await fs.stat(parent)) === undefined && dirname(parent) !== parent)
       parent = dirname(parent);
-    return join(parent, UNPACKED_PREFIX);
+    return join(parent, `${TEMPORARY_PREFIX}unpacked-`);
   } catch (error) {
     if (isSystemError(error)) return undefined;
     throw error;

@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import {
   ABANDONED_MILLIS,
   type ClaimFiles,
@@ -143,11 +142,6 @@ export class BucketStore implements BackupStore, ClaimFiles {
 
   locate(name: string): string {
     return `${this.#location.title}/${this.#key(name)}`;
-  }
-
-  temporaryPath(name: string): string {
-    const { temporaryDirectory, random } = this.#options;
-    return join(temporaryDirectory, `etcdkit-backup-${name}-${random.bytes(8).toString('hex')}`);
   }
 
   /** @throws StoreError, also if the listing is incomplete */

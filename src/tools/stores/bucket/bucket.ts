@@ -15,8 +15,6 @@ export interface BucketOptions {
   readonly environment: Environment;
   /** Contains the files with credentials, such as `.aws/credentials`. */
   readonly homeDirectory: string;
-  /** Holds the snapshot until it is uploaded. */
-  readonly temporaryDirectory: string;
   /** Returns the text of a file, or undefined if the file does not exist. */
   readonly readText: (path: string) => Promise<string | undefined>;
   readonly clock: Clock;

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { failureText } from '../../../../src/base/platform/files/file-error-text.js';
 import type { Fs } from '../../../../src/base/platform/files/fs.js';
 import { isNoRoom } from '../../../../src/base/platform/files/no-room.js';
-import { hasRoom, RoomGuard } from '../../../../src/base/platform/files/room.js';
+import { RoomGuard, requireRoom, shortageFor } from '../../../../src/base/platform/files/room.js';
 import { replaceFile, withWholeFile } from '../../../../src/base/platform/files/whole-file.js';
 import { SimulatedFs } from '../../../support/simulated-fs.js';
 
@@ -38,13 +38,41 @@ describe('the room for a file', () => {
     ['a full disk', 100_000, 0, 0],
   ])('on %s of %d MB with %d MB free is %d MB', async (_disk, total, free, room) => {
     const fs = diskOf(total * MB, free * MB);
-    expect(await hasRoom(fs, '/', room * MB)).toBe(true);
-    expect(await hasRoom(fs, '/', room * MB + 1)).toBe(false);
+    expect(await shortageFor(fs, '/', room * MB)).toBeUndefined();
+    expect(await shortageFor(fs, '/', room * MB + 1)).toBe('disk');
+  });
+
+  it.each([
+    ['little memory', 2000, [[4000, 300]], 204, 'memory'],
+    [
+      'a container with a limit',
+      2000,
+      [
+        [4000, 3000],
+        [200, 150],
+      ],
+      104,
+      'memory',
+    ],
+    ['no memory to spare', 2000, [[4000, 90]], 4, 'memory'],
+    ['much memory', 2000, [[64_000, 50_000]], 1904, 'disk'],
+    ['no size, as ramfs has', Infinity, [[4000, 300]], 204, 'memory'],
+  ] as const)('on a tmpfs with %s', async (_title, size, limits, room, shortage) => {
+    const memory = limits.map(([total, free]) => ({
+      totalBytes: total * MB,
+      freeBytes: free * MB,
+    }));
+    const space = { totalBytes: size * MB, freeBytes: size * MB, memory };
+    const fs = Object.assign(new SimulatedFs(), { diskSpace: async () => space });
+    await requireRoom(fs, '/file', room * MB);
+    expect(await shortageFor(fs, '/', room * MB + 1)).toBe(shortage);
+    const cause = shortage === 'memory' ? 'keeps its files in memory' : 'are free';
+    await expect(new RoomGuard(fs, '/file').take(room * MB + 1)).rejects.toThrow(cause);
   });
 
   it('has no limit if the file system reports no size', async () => {
     const fs = new SimulatedFs();
-    expect(await hasRoom(fs, '/', 2 ** 50)).toBe(true);
+    expect(await shortageFor(fs, '/', 2 ** 50)).toBeUndefined();
     await new RoomGuard(fs, '/file').take(2 ** 50);
   });
 });

@@ -6,7 +6,7 @@ import { basename, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { errnoError } from '../../../../src/base/platform/errno.js';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
-import { newPartPath } from '../../../../src/base/platform/files/part-files.js';
+import { newPartPath } from '../../../../src/base/platform/files/temporary-names.js';
 import {
   publishFile,
   readWhole,
@@ -61,18 +61,21 @@ describe('a whole file', () => {
     expect(fs.readdirSync(directory)).toEqual(['file']);
   });
 
-  it('keeps the owner and the mode of the old one', async () => {
+  it.each([
+    ['who alone can read it', undefined, 0o100600],
+    ['and, if others must read it, the mode', 0o666, 0o100664],
+  ])('keeps the owner of the old one, %s', async (_title, sharedMode, mode) => {
     fs.writeFileSync(path, 'old');
-    fs.chmodSync(path, 0o640);
+    fs.chmodSync(path, 0o664);
     if (isRoot) fs.chownSync(path, NOBODY, NOBODY);
-    const { uid, gid, mode } = fs.statSync(path);
-    await replaceFile(nodeFs, path, 'new');
+    const { uid, gid } = fs.statSync(path);
+    await replaceFile(nodeFs, path, 'new', { sharedMode });
     expect(fs.statSync(path)).toMatchObject({ uid, gid, mode, size: 3 });
   });
 
   it('is private and can be read back until it has the mode of the old one', async () => {
-    await replaceFile(nodeFs, path, 'old', { mode: 0o700 });
-    const file = await WholeFile.create(nodeFs, path, { mode: 0o666 });
+    await replaceFile(nodeFs, path, 'old', { sharedMode: 0o700 });
+    const file = await WholeFile.create(nodeFs, path, { sharedMode: 0o666 });
     await file.write([Buffer.from('new')]);
     expect(fs.statSync(file.partPath).mode).toBe(0o100600);
     expect(String(await file.handle.read(0, 3))).toBe('new');
@@ -81,9 +84,9 @@ describe('a whole file', () => {
     expect(String(await readWhole(nodeFs, path, 2))).toBe('ne');
   });
 
-  it('that other code wrote gets the mode of the old one, and must be no link', async () => {
+  it('that other code wrote is private, and must be no link', async () => {
     const [written, link] = [join(directory, 'written'), join(directory, 'link')];
-    fs.writeFileSync(path, 'old', { mode: 0o700 });
+    fs.writeFileSync(path, 'old', { mode: 0o755 });
     fs.writeFileSync(written, 'new');
     fs.symlinkSync(written, link);
     await expect(publishFile(nodeFs, link, path)).rejects.toMatchObject({ code: 'ELOOP' });

@@ -1,6 +1,9 @@
 import { expect, it } from 'vitest';
 import { oldGenerationLimit } from '../../../../src/base/platform/process/heap-use.js';
-import { cgroupMemoryLimit } from '../../../../src/base/platform/process/memory-limit.js';
+import {
+  availableMemory,
+  cgroupMemoryLimit,
+} from '../../../../src/base/platform/process/memory-limit.js';
 
 const NONE = Number.POSITIVE_INFINITY;
 const UNIT = '0::/db.slice/etcd.service\n';
@@ -43,4 +46,37 @@ it.each<[string, string, Record<string, string>, number]>([
 it('lowers the limit of the heap by that of a parent, unless an option sets it', () => {
   expect(oldGenerationLimit(2 ** 32, '', 2 ** 28)).toBe(2 ** 28);
   expect(oldGenerationLimit(2 ** 32, '--max-old-space-size=1024', 2 ** 28)).toBe(2 ** 30);
+});
+
+it.each<[string, string, Record<string, string>, [number, number][]]>([
+  ['no limit', UNIT, { 'db.slice/memory.max': 'max' }, []],
+  [
+    'a limit, of which the cache of files is free and a tmpfs is not',
+    UNIT,
+    {
+      'db.slice/memory.max': '500',
+      'db.slice/memory.current': '450\n',
+      'db.slice/memory.stat': 'file 400\nshmem 100\ninactive_file 200\nactive_file 100\n',
+    },
+    [[350, 500]],
+  ],
+  [
+    'a limit in version 1',
+    '4:memory:/pod\n',
+    {
+      'memory/memory.limit_in_bytes': '9223372036854771712',
+      'memory/pod/memory.limit_in_bytes': '500',
+      'memory/pod/memory.usage_in_bytes': '450\n',
+      'memory/pod/memory.stat': 'inactive_file 1\ntotal_inactive_file 200\ntotal_active_file 100\n',
+    },
+    [[350, 500]],
+  ],
+])('the available memory with %s', (_title, membership, files, cgroups) => {
+  const texts: Record<string, string> = {
+    '/proc/self/cgroup': membership,
+    '/proc/meminfo': 'MemTotal:    8 kB\nMemFree:   1 kB\nMemAvailable:  2 kB\nSwapFree:  9 kB\n',
+  };
+  const read = (path: string) => texts[path] ?? files[path.replace('/sys/fs/cgroup/', '')] ?? '';
+  const found = availableMemory(read).map(({ freeBytes, totalBytes }) => [freeBytes, totalBytes]);
+  expect(found).toEqual([[2048, 8192], ...cgroups]);
 });

@@ -1,7 +1,10 @@
 import { createHash } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
+import { newPartPath } from '../../../../src/base/platform/files/temporary-names.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { runBackup } from '../../../../src/tools/backup/making/run-backup.js';
 import { removeExpired } from '../../../../src/tools/backup/retention/prune.js';
@@ -214,6 +217,6 @@ function backUp(store: BackupStore, day: number) {
     clock: { ...nodeClock, wallMillis: () => Date.UTC(2026, 0, day) },
     source: sourceOf(snapshotImage(day)),
     store,
-    temporaryPath: store.temporaryPath('snapshot'),
+    temporaryPath: newPartPath(join(tmpdir(), 'snapshot')),
   });
 }

@@ -1,4 +1,3 @@
-import { tmpdir } from 'node:os';
 import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
 import type { Clock } from '../../../../src/base/platform/time/clock.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
@@ -17,7 +16,6 @@ export function bucketOptions(options: Partial<BucketOptions>): BucketOptions {
   return {
     environment: {},
     homeDirectory: '/nonexistent',
-    temporaryDirectory: tmpdir(),
     readText: async () => undefined,
     clock: nodeClock,
     random: nodeRandom,

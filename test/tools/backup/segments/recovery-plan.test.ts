@@ -1,6 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
-import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import type { RecoveryTarget } from '../../../../src/base/recovery-target.js';
 import type { Manifest } from '../../../../src/tools/backup/manifest.js';
@@ -32,7 +31,7 @@ let store: DirectoryStore;
 
 beforeEach(async () => {
   const fs = new MemoryFs();
-  store = new DirectoryStore({ fs, clock: nodeClock, random: nodeRandom, path: '/backups' });
+  store = new DirectoryStore({ fs, clock: nodeClock, path: '/backups' });
   await store.prepare();
 });
 

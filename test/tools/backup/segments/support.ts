@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
+import { newPartPath } from '../../../../src/base/platform/files/temporary-names.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import type { RecoveryTarget } from '../../../../src/base/recovery-target.js';
 import type { Client } from '../../../../src/client/client.js';
@@ -35,7 +35,6 @@ export class FollowedCluster {
   readonly store = new DirectoryStore({
     fs: this.fs,
     clock: nodeClock,
-    random: nodeRandom,
     path: '/backups',
   });
   readonly events: FollowerEvent[] = [];
@@ -85,7 +84,7 @@ export class FollowedCluster {
       source: await memberSource(client, () => ({})),
       store: this.store,
       keys: this.#keys?.encryption,
-      temporaryPath: this.store.temporaryPath('snapshot'),
+      temporaryPath: newPartPath(this.store.locate('snapshot')),
       signal,
     });
   }

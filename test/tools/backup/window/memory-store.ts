@@ -1,6 +1,5 @@
 import { gzipSync } from 'node:zlib';
 import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
-import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { writeManifest } from '../../../../src/tools/backup/catalog.js';
 import { parseSegment } from '../../../../src/tools/backup/segments/segment.js';
@@ -36,7 +35,6 @@ export class MemoryStore extends DirectoryStore {
     const store = new MemoryStore({
       fs: new MemoryFs(),
       clock: nodeClock,
-      random: nodeRandom,
       path: '/b',
     });
     await store.prepare();
