@@ -33,6 +33,7 @@ export const CLUSTER_WARNINGS: Record<string, string[]> = {
   'tools/cluster/certificates/renewal.ts': [
     'passes on the next one',
     'certificates end with their authority, before --days: none could be valid for longer, the report has the true date, and a renewal that gains nothing fails',
+    'every user could read a private key, and cannot after the renewal: the certificate is renewed, and the owner and the group of the file keep their rights',
   ],
   'tools/cluster/setup/cluster-files.ts': [
     'an even number of members tolerates no more failures: advice; the cluster is the one that was asked for',
