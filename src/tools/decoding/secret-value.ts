@@ -39,7 +39,7 @@ const ZEROS = Buffer.alloc(8);
 const UNREADABLE: DecodedValue = {
   storage: 'protobuf',
   apiVersion: '',
-  kind: '',
+  kind: 'Secret',
   object: plainObject([]),
   damage: 'it cannot be read, and is hidden because its key is that of a Secret',
 };

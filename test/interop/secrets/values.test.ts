@@ -244,6 +244,18 @@ describe.skipIf(!hasRealEtcd)('Kubernetes Secrets', () => {
     expect(seeded.exitCode).not.toBe(0);
   });
 
+  it('lend no word to the conflicts of revert', async () => {
+    const put = async (count: number) => {
+      const annotations = { logins: `${WORD}user: ${count}` };
+      const metadata = { name: 'noted', namespace: 'shop', uid: 'noted', annotations };
+      await client.put(`${SECRETS}noted`, jsonObject('v1', 'Secret', { metadata }));
+    };
+    for (const count of [1, 2, 3]) await put(count);
+    const { text, exitCode } = await run(`revert --rev=${revision() - 1} --kubeconfig=none`);
+    expect(text).toContain('metadata.annotations.logins');
+    expect([exitCode, text.includes(WORD)], text).toEqual([7, false]);
+  });
+
   it('are not quoted from a file that is invalid', async () => {
     for (const value of [`!${WORD}x`, `|${WORD}x`, `"a" ${WORD}x`]) {
       const { text, exitCode } = await run('import -', { stdin: `/a: ${value}\n` });

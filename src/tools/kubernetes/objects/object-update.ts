@@ -125,7 +125,10 @@ export function mergeObjects(
   const managedFields = valueAt(holder, 'metadata', 'managedFields');
   const merged = withPresentState(withMetadata(annotated, { managedFields }), holder);
   const bytes = encodeLike(merged, versions[2], versions[0], options);
-  return typeof bytes === 'string' ? undefined : { value: bytes, conflicts };
+  // A conflict inside a string names a field of that text, which in a Secret is hidden.
+  const paths =
+    now.kind === 'Secret' ? conflicts.map((path) => path.replace(/: .*/s, '')) : conflicts;
+  return typeof bytes === 'string' ? undefined : { value: bytes, conflicts: paths };
 }
 
 /**
