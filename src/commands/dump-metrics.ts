@@ -42,19 +42,15 @@ export default class DumpMetrics extends BaseCommand<typeof FLAGS> {
     const level = flags.debug ? 'debug' : 'info';
     const logger = new ToolLogger(this.terminal, level, undefined, 'commands/dump-metrics.ts');
     const text =
-      flags.addr === '' ? await this.#ownMetrics(logger) : await this.#fetch(flags.addr, logger);
+      flags.addr === '' ? await this.#ownMetrics() : await this.#fetch(flags.addr, logger);
     await this.write(metricDocumentation(text));
   }
 
   /** Starts a server in memory and returns its metrics. */
-  async #ownMetrics(logger: ToolLogger): Promise<string> {
-    const { startEtcd } = await import('../testing.js');
-    const server = await startEtcd();
-    try {
-      return await this.#fetch(`${server.url}/metrics`, logger);
-    } finally {
-      await server.stop();
-    }
+  async #ownMetrics(): Promise<string> {
+    const { startPrivateServer } = await import('../server/private-server.js');
+    const server = await startPrivateServer();
+    return server.metrics().finally(() => server.stop());
   }
 
   async #fetch(address: string, logger: ToolLogger): Promise<string> {

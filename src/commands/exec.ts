@@ -1,5 +1,6 @@
 import { boolFlag, type FlagValues, type ValueType, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
+import { isPublicFile } from '../base/platform/files/public-file.js';
 import { shellWord } from '../base/shell-word.js';
 import { requireNoShortfall } from '../base/shortfall.js';
 import { failureAsInShell } from '../cli/exec/program-exit.js';
@@ -14,6 +15,7 @@ import { ignoringSignals } from '../cli/frame/terminal/interruption.js';
 import { type ProgramFailure, runProgram } from '../cli/frame/terminal/run-program.js';
 import { namedSource } from '../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { privacyOf } from '../cli/sources/source-privacy.js';
 import { Cluster, type ClusterRequest } from '../testing/cluster.js';
 import { serveFaults } from '../testing/fault-server.js';
 import { type KeptRun, keepRunIn } from '../testing/kept-run.js';
@@ -173,12 +175,19 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
       return withSource(source, async (snapshot) => {
         const { path, shortfalls } = await stateOfSource(snapshot);
         requireNoShortfall(shortfalls, 'the program was not started');
-        return this.#restoreCluster(path, request);
+        return this.#restoreCluster(path, {
+          ...request,
+          privacy: await privacyOf(snapshot, source),
+        });
       });
     }
     requireNoBackups('--seed', state);
     if (kind === 'none') return start(request);
-    return start({ ...request, seed: (endpoint) => writeSeedKeys(seed, endpoint, this.terminal) });
+    return start({
+      ...request,
+      privacy: (await isPublicFile(seed)) ? 'public' : 'private',
+      seed: (server) => writeSeedKeys(seed, server, this.terminal),
+    });
   }
 
   /** Starts the cluster from a snapshot, and warns about the alarms that the snapshot contains. */

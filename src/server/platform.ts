@@ -27,7 +27,7 @@ import type { RpcMethod } from '../protocol/grpc/transport.js';
 import type { Backend } from '../storage/backend/backend.js';
 import type { LmdbBackendMetrics } from '../storage/backend/lmdb.js';
 import { MemoryBackend, MemoryDisk } from '../storage/backend/memory.js';
-import type { InterceptConnection } from './http/port-multiplexer.js';
+import type { AdmitConnection, InterceptConnection } from './http/port-multiplexer.js';
 import type { ConnectPeer } from './peers/peer-agent.js';
 
 /** Interval between log lines about the progress of the database check, ms. */
@@ -82,6 +82,8 @@ export interface ServerPlatform {
   readonly lockDirectory: (directory: string) => Promise<() => Promise<void>>;
   /** Connects to another member; default: `connect` of node:net. */
   readonly connectPeer?: ConnectPeer | undefined;
+  /** Keeps some connections from all ports; see `private-ports.ts`. Default: all are served. */
+  readonly admitConnection?: AdmitConnection | undefined;
   readonly interceptors?: Interceptors | undefined;
   /** If this is absent, the key index is never packed. */
   readonly onFullCollection?: OnFullCollection | undefined;

@@ -19,9 +19,11 @@ import {
   type ReadConfigFile,
 } from './config/parse-server-config.js';
 import type { ServerConfig } from './config/server-config.js';
+import type { AdmitConnection } from './http/port-multiplexer.js';
 import { JoinError } from './join/join-error.js';
 import { earlyLogger, openServerLog, replayLogs } from './logging/server-logger.js';
 import { LimitsFileError } from './open-limits.js';
+import { nodePlatform } from './platform.js';
 import { Restarts } from './restarts.js';
 import { type EtcdServer, startServer } from './server.js';
 
@@ -48,6 +50,8 @@ export interface ServeHost {
   readonly notifyServiceManager?: NotifyServiceManager;
   /** See {@link StartServerOptions}. */
   readonly readOnlyReason?: string | undefined;
+  /** Keeps some connections from all ports. Default: all are served. */
+  readonly admitConnection?: AdmitConnection | undefined;
   /** Called with the addresses of the client listeners when the server starts to serve clients. */
   readonly onServing?: ((addresses: readonly string[]) => void) | undefined;
   /** Sets the callback for the first stop signal. Later signals are ignored. */
@@ -171,8 +175,10 @@ async function serveOnce(
   void stop.signalled?.then(() => server === undefined && starting.abort());
   try {
     server = await startServer({
-      config,
+      // A read-only copy has no peers, and their port would show its data without a login.
+      config: host.readOnlyReason === undefined ? config : { ...config, listenPeerUrls: [] },
       logger,
+      platform: { ...nodePlatform, admitConnection: host.admitConnection },
       runtimeVersion: host.build.runtime,
       stdout: host.stdout,
       transport: host.transport,

@@ -7,6 +7,7 @@ import type { ServerConfig } from './config/server-config.js';
 import type { ConnectionRoom } from './http/connection-room.js';
 import { CAN_REUSE_PORT } from './http/listener.js';
 import {
+  type AdmitConnection,
   type InterceptConnection,
   PortMultiplexer,
   type WebSocketListener,
@@ -36,6 +37,7 @@ export interface ServerPortsOptions {
   readonly room: ConnectionRoom;
   /** Handles the requests on the peer listeners. */
   readonly peerHandler: RequestListener;
+  readonly admit?: AdmitConnection | undefined;
   readonly interceptClient?: InterceptConnection | undefined;
 }
 
@@ -60,7 +62,7 @@ export class ServerPorts {
     this.#options = options;
     const { config, clock, logger, room, peerHandler, interceptClient: intercept } = options;
     const reusesPort = config.socketReusePort && CAN_REUSE_PORT;
-    const shared = { clock, logger, room, reusesPort };
+    const shared = { clock, logger, room, reusesPort, admit: options.admit };
     const rpc: RpcTransport = {
       accept: (socket) => this.acceptRpc(socket),
       acceptTls: (socket) => this.#handlers?.rpc.acceptTls?.(socket) ?? false,

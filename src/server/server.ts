@@ -117,6 +117,8 @@ export interface EtcdServer {
   readonly watches: WatchHub;
   /** Serves gRPC without TLS on a connection that none of the server's listeners has accepted. */
   acceptRpc(socket: Socket): void;
+  /** Like `acceptRpc`, for HTTP/1. */
+  acceptHttp(socket: Socket): void;
   /**
    * Stops serving clients, then stops the member. When the promise resolves, all acknowledged
    * changes are on disk.
@@ -185,6 +187,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
     logger,
     room,
     peerHandler: peerSide.handle,
+    admit: platform.admitConnection,
     interceptClient: platform.interceptors?.connection,
   });
   cleanups.add(() => ports.close());
@@ -317,6 +320,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
     joined: joining.finish(member),
     watches: opened.watches,
     acceptRpc: (socket) => ports.acceptRpc(socket),
+    acceptHttp: (socket) => ports.acceptClientHttp(socket),
     stop: () => shutdown.stop(),
     kill: () => {
       room.breakAll();

@@ -1,23 +1,25 @@
 import { randomBytes } from 'node:crypto';
-import { createServer } from 'node:net';
 import { CleanupStack } from '../base/cleanup-stack.js';
 import { quoteGo } from '../base/go-format.js';
 import { isErrno } from '../base/platform/errno.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
+import { isPublicFile } from '../base/platform/files/public-file.js';
 import { temporaryDirectory } from '../base/platform/files/temporary-directory.js';
 import { areTimersMocked } from '../base/platform/time/real-timers.js';
 import { ToolError } from '../base/tool-error.js';
 import { memberDirectories } from '../member/bootstrap/directories.js';
 import type { ServerConfig } from '../server/config/server-config.js';
-import { nodePlatform } from '../server/platform.js';
+import { nodePlatform, type ServerPlatform } from '../server/platform.js';
+import type { Privacy } from '../server/private-ports.js';
+import type { EtcdServer } from '../server/server.js';
 import { ActionQueue } from './action-queue.js';
 import { ROOT } from './auth-state.js';
 import type { Credentials } from './credentials.js';
 import { DroppedReply } from './dropped-reply.js';
 import { type FaultResult, type FaultTarget, makeFault } from './faults.js';
-import { freePorts, listenOnLoopback } from './loopback.js';
+import { freePorts } from './loopback.js';
 import { Majority } from './majority.js';
-import { LOOPBACK, type SettingsRequest, TestSettings } from './settings.js';
+import { type SettingsRequest, TestSettings } from './settings.js';
 import { pause, TestClock } from './test-clock.js';
 import { openTestLog, type TestLogOptions } from './test-log.js';
 import { TestNetwork } from './test-network.js';
@@ -32,11 +34,13 @@ const BCRYPT_COST = 4;
 const POLL_MILLIS = 1;
 
 export interface ClusterRequest extends SettingsRequest, TestLogOptions {
-  /** Writes the first data, through an endpoint that needs neither TLS nor a login. */
-  readonly seed?: ((endpoint: string) => Promise<void>) | undefined;
+  /** Writes the first data, before a login is required. */
+  readonly seed?: ((server: EtcdServer) => Promise<void>) | undefined;
+  /** How closely the first data is held. By default the mode of `snapshot` decides. */
+  readonly privacy?: Privacy | undefined;
   /** Whether the data on disk need not survive a loss of power. */
   readonly skipsSyncs?: boolean | undefined;
-  /** Is told of flags that have no effect. By default they become warnings of the process. */
+  /** Is told of flags without effect, and of refused users. Default: warnings of the process. */
   readonly onWarning?: ((text: string) => void) | undefined;
 }
 
@@ -246,12 +250,35 @@ export class Cluster implements FaultTarget {
     this.#cleanups.add(() => log.close());
     const { clock, droppedReply } = this;
     const { skipsSyncs = false } = request;
-    const shared = { clock, droppedReply, isOnDisk, isSelfContained, skipsSyncs };
+    const admitConnection = await this.#admission(request, configs[0] as ServerConfig, onWarning);
+    const shared = { clock, droppedReply, isOnDisk, isSelfContained, skipsSyncs, admitConnection };
     for (const config of configs) {
       const logger = log.loggerOf(config.name);
       const connectPeer = this.#network.connectFrom(config.name);
       this.members.push(new TestServer({ ...shared, config, logger, connectPeer }));
     }
+  }
+
+  /** Returns the check that keeps other users of the machine from private data. */
+  async #admission(
+    { privacy, snapshot, auth }: ClusterRequest,
+    config: ServerConfig,
+    onRefusal: (text: string) => void,
+  ): Promise<ServerPlatform['admitConnection']> {
+    privacy ??= snapshot === undefined || (await isPublicFile(snapshot)) ? 'public' : 'private';
+    if (privacy === 'public') return undefined;
+    const { privatePorts } = await import('../server/private-ports.js');
+    // The login that a seed brings along does not count, because `reset` ends it.
+    const requiresLogin = (): boolean =>
+      this.login !== undefined && this.members.every((member) => member.requiresLogin);
+    return privatePorts({
+      privacy,
+      config,
+      requiresLogin: auth ? requiresLogin : undefined,
+      isOfOwnMember: (socket) => this.#network.isOwn(socket),
+      advice: 'give clients a login with --auth, or a certificate with --tls',
+      onRefusal,
+    });
   }
 
   async #newDirectory(): Promise<string> {
@@ -277,10 +304,9 @@ export class Cluster implements FaultTarget {
     }
     await this.start();
     if (seed !== undefined) {
-      const listener = createServer({ noDelay: true }, (socket) =>
-        this.member(0).running?.acceptRpc(socket),
-      );
-      await seed(`${LOOPBACK}:${await listenOnLoopback(listener)}`).finally(() => listener.close());
+      const server = this.member(0).running;
+      if (server === undefined) throw new ToolError('failed', 'the server is not running');
+      await seed(server);
     }
     if (!auth) return;
     const password = randomBytes(PASSWORD_BYTES).toString('hex');

@@ -1,12 +1,14 @@
 import { connect, type NetConnectOpts, Socket } from 'node:net';
 import { setImmediate } from '../base/platform/time/real-timers.js';
+import { localAddressOf, remoteAddressOf } from '../protocol/net/address.js';
 
 /** The connections between the members of a test cluster. They can be cut. */
 export class TestNetwork {
   /** Maps a peer port to the name of its member. */
   readonly #names: ReadonlyMap<number, string>;
   readonly #cut = new Set<string>();
-  readonly #sockets = new Map<string, Set<Socket>>();
+  /** The sockets of each link, with the ports to which they connect. */
+  readonly #sockets = new Map<string, Map<Socket, number>>();
 
   constructor(names: ReadonlyMap<number, string>) {
     this.#names = names;
@@ -19,17 +21,28 @@ export class TestNetwork {
       const link = linkOf(name, this.#names.get(port) ?? '');
       if (this.#cut.has(link)) return unreachable();
       const socket = connect(options);
-      const sockets = this.#sockets.get(link) ?? new Set();
-      this.#sockets.set(link, sockets.add(socket));
+      const sockets = this.#sockets.get(link) ?? new Map();
+      this.#sockets.set(link, sockets.set(socket, port));
       socket.once('close', () => sockets.delete(socket));
       return socket;
     };
   }
 
+  /** Whether a connection that a member has accepted comes from one of the members. */
+  isOwn(accepted: Socket): boolean {
+    const client = remoteAddressOf(accepted);
+    return [...this.#sockets.values()]
+      .flatMap((sockets) => [...sockets])
+      .some(
+        ([socket, port]) =>
+          port === accepted.localPort && !socket.destroyed && localAddressOf(socket) === client,
+      );
+  }
+
   cut(one: string, other: string): void {
     const link = linkOf(one, other);
     this.#cut.add(link);
-    for (const socket of this.#sockets.get(link) ?? []) socket.destroy();
+    for (const socket of this.#sockets.get(link)?.keys() ?? []) socket.destroy();
   }
 
   isCut(one: string, other: string): boolean {

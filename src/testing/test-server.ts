@@ -50,7 +50,7 @@ export interface TestMember extends ServerFaults {
   start(): Promise<void>;
 }
 
-export interface TestServerOptions extends Pick<ServerPlatform, 'connectPeer'> {
+export interface TestServerOptions extends Pick<ServerPlatform, 'connectPeer' | 'admitConnection'> {
   readonly config: ServerConfig;
   readonly clock: Clock;
   readonly isOnDisk: boolean;
@@ -94,6 +94,7 @@ export class TestServer implements TestMember {
         platform.openBackend(skipsSyncs ? { ...request, unsafeNoFsync: true } : request),
       clock,
       connectPeer,
+      admitConnection: options.admitConnection,
       interceptors: {
         connection: (socket, proceed, replaced) => this.clients.add(socket, proceed, replaced),
         methods: (methods) => droppedReply.intercept(methods, this.clients),
@@ -149,6 +150,11 @@ export class TestServer implements TestMember {
   /** Whether the server runs or is starting. */
   get isUp(): boolean {
     return this.#pendingStarts > 0 || this.running !== undefined;
+  }
+
+  /** Whether authentication is on, or was when the server stopped. */
+  get requiresLogin(): boolean {
+    return this.#member?.auth.enabled === true;
   }
 
   get hasSlowDisk(): boolean {

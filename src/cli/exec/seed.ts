@@ -5,7 +5,7 @@
 
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { readBytes } from '../../base/platform/files/whole-file.js';
-import { Client } from '../../client/client.js';
+import type { EtcdServer } from '../../server/server.js';
 import { needsUnpacking } from '../../tools/sources/open/source-kind.js';
 import { fileFailure } from '../file-failure.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
@@ -33,13 +33,14 @@ export async function seedKind(seed: string): Promise<SeedKind> {
   return (await isText(seed)) ? 'keys' : 'snapshot';
 }
 
-/** Imports the keys of a text file into the cluster at `endpoint`. */
+/** Imports the keys of a text file into the cluster of `server`. */
 export async function writeSeedKeys(
   path: string,
-  endpoint: string,
+  server: EtcdServer,
   terminal: Terminal,
 ): Promise<void> {
-  const client = new Client({ endpoints: [endpoint] });
+  const { inProcessClient } = await import('../../server/in-process.js');
+  const client = inProcessClient(server);
   await seedKeys(path, client, terminal).finally(() => client.close());
 }
 

@@ -59,8 +59,8 @@ const FLAGS = {
 };
 
 const startInProcess: CheckOptions['startMember'] = async (directory, flags) => {
-  const { startEtcd } = await import('../../testing.js');
-  return startEtcd({ storage: { directory }, flags });
+  const { startPrivateServer } = await import('../../server/private-server.js');
+  return startPrivateServer(directory, flags);
 };
 
 /** `backup verify`, which only etcdkit has: checks backups. */

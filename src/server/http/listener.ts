@@ -34,6 +34,8 @@ export interface ListenOptions {
   readonly maxConnections?: number | undefined;
   /** Whether other processes may listen on the same port; needs {@link CAN_REUSE_PORT}. */
   readonly reusesPort?: boolean | undefined;
+  /** Whether nothing is read from a new connection until its `read` is called. */
+  readonly startsPaused?: boolean | undefined;
   readonly onConnection: (socket: net.Socket) => void;
 }
 
@@ -114,6 +116,7 @@ function createServer(options: ListenOptions): net.Server {
       keepAlive: true,
       keepAliveInitialDelay: TCP_KEEP_ALIVE_MILLIS,
       allowHalfOpen: true,
+      pauseOnConnect: options.startsPaused,
     },
     options.onConnection,
   );

@@ -29,8 +29,8 @@ const TLS_HANDSHAKE = 0x16;
 const HEADER_TIMEOUT_MILLIS = 5 * 60 * 1000;
 
 /**
- * Maximum number of connections that wait for {@link PortMultiplexer.start}; further ones are
- * closed at once.
+ * Maximum number of connections that wait for {@link PortMultiplexer.start}, or to be admitted;
+ * further ones are closed at once.
  */
 const MAX_PARKED_CONNECTIONS = 4096;
 
@@ -47,7 +47,12 @@ export type WebSocketListener = (
  */
 export type InterceptConnection = (socket: Socket, proceed: () => void, replaced?: Socket) => void;
 
+/** Decides whether a new TCP connection is served. One that is not gets no byte. */
+export type AdmitConnection = (socket: Socket, kind: ConnectionKind) => Promise<boolean>;
+
 export interface PortMultiplexerOptions {
+  /** Absent: all are served. The mode of a unix socket decides who may connect to it. */
+  readonly admit?: AdmitConnection | undefined;
   readonly intercept?: InterceptConnection | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -114,6 +119,8 @@ export class PortMultiplexer {
   readonly #undecided = new Map<Socket, Security>();
   /** The connections in `#undecided`, and the connections that use HTTP/1. */
   readonly #sockets = new Set<Socket>();
+  /** The number of connections that wait for `admit`. */
+  #screened = 0;
   #started = false;
   #closing = false;
   #allClosed: (() => void) | undefined;
@@ -148,13 +155,30 @@ export class PortMultiplexer {
    */
   async listen(url: MemberUrl, tls?: ListenerTls, isPlain = false): Promise<Listener> {
     const security = tls === undefined ? PLAINTEXT : { tls: this.#acceptor(tls), isPlain };
+    const admit = url.scheme.startsWith('unix') ? undefined : this.#options.admit;
+    const serve = (socket: Socket) => this.#intercept(socket, () => this.#accept(socket, security));
     const listener = await listen(url, {
       maxConnections: this.#options.maxConnections,
       reusesPort: this.#options.reusesPort,
-      onConnection: (socket) => this.#intercept(socket, () => this.#accept(socket, security)),
+      startsPaused: admit !== undefined,
+      onConnection: admit ? (socket) => void this.#screen(socket, admit, serve) : serve,
     });
     this.#listeners.push(listener);
     return listener;
+  }
+
+  async #screen(socket: Socket, admit: AdmitConnection, serve: (socket: Socket) => void) {
+    const { kind = 'client', logger } = this.#options;
+    if (this.#screened >= MAX_PARKED_CONNECTIONS) return void socket.destroy();
+    this.#screened++;
+    const isAdmitted = await admit(socket, kind).catch((error: unknown) => {
+      logger.warn('cannot tell who has connected', { error: String(error) });
+      return false;
+    });
+    this.#screened--;
+    if (!isAdmitted) return void socket.destroy();
+    socket.read(0);
+    serve(socket);
   }
 
   /**

@@ -6,6 +6,7 @@ import { FollowState } from '../../protocol/proto/gen/etcdkitpb/follow.js';
 import { LmdbBackend } from '../../storage/backend/lmdb.js';
 import { FOLLOW_STATE_KEY } from '../../storage/follow-rows.js';
 import { encodeMainRevision } from '../../storage/mvcc/revision-key.js';
+import { findBucket } from '../../storage/offline/database.js';
 import { openKeyspace } from '../../storage/offline/keyspace.js';
 import { hasTrailingHash } from '../../storage/snap/snapshot-checksum.js';
 import {
@@ -45,6 +46,8 @@ export interface CopiedData {
   readonly dataDirectory: string;
   /** The current revision of the copy. */
   readonly revision: number;
+  /** Whether the clients of the copy must log in. */
+  readonly requiresLogin: boolean;
   /** The parts of the source that could not be read. */
   readonly damage: readonly SourceDamage[];
 }
@@ -67,7 +70,7 @@ export async function copyData(options: CopyDataOptions): Promise<CopiedData> {
   const database = await ReadableDatabase.open(nodeFs, source, temporary);
   try {
     const mismatches: SourceDamage[] = [];
-    const revision = await database.read(async (found) => {
+    const state = await database.read(async (found) => {
       const { currentRevision, compactRevision } = await openKeyspace(found);
       const wanted = atRevision ?? currentRevision;
       requireRevision(wanted, compactRevision, currentRevision);
@@ -76,10 +79,11 @@ export async function copyData(options: CopyDataOptions): Promise<CopiedData> {
         const reason = 'the snapshot does not match its hash: some of its data may be wrong';
         mismatches.push({ file: source, offset: undefined, reason });
       }
-      return wanted;
+      const enabled = await (await findBucket(found, 'auth'))?.get(AUTH_ENABLED);
+      return { revision: wanted, requiresLogin: !options.withoutAuth && enabled?.[0] === 1 };
     });
     await trimCopy(join(dataDirectory, 'member', 'snap'), options);
-    return { dataDirectory, revision, damage: [...database.damage, ...mismatches] };
+    return { dataDirectory, ...state, damage: [...database.damage, ...mismatches] };
   } finally {
     await database.close();
     await nodeFs.removeTree(temporary);

@@ -6,8 +6,11 @@ export const FILE_WARNINGS: Record<string, string[]> = {
   'cli/wal/raw-dump.ts': [
     'a file is ignored because its name does not end with .wal: a server ignores it too, and etcd-dump-logs prints this line',
   ],
+  'cli/serve/read-only/serve-read-only.ts': [
+    "another user's connection was closed: that client fails, and the owner's are served",
+  ],
   'commands/exec.ts': [
-    'a setting of the temporary server is deprecated or has no effect: the server logs the same, and no data is concerned',
+    "a setting of the temporary server is deprecated or has no effect: the server logs the same, and no data is concerned. Or another user's connection was closed, and that client fails",
   ],
   'commands/export.ts': [
     'the cluster version is left out: it is newer than the --target-version that the user has asked for, and no key, lease or user depends on it',

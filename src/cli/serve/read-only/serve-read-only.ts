@@ -26,10 +26,14 @@ import { ProgressLine } from '../../frame/terminal/progress-line.js';
 import type { Terminal } from '../../frame/terminal/terminal.js';
 import { namedSource } from '../../sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../sources/source-flags.js';
+import { privacyOf } from '../../sources/source-privacy.js';
 
 const NAME = 'default';
 /** A member must have a peer URL. This one is never contacted, because the server has no peers. */
 const PEER_URLS = ['http://127.0.0.1:2380'];
+
+const OTHER_WAYS_IN =
+  'ask for client certificates with --trusted-ca-file, or serve a socket with --listen-client-urls=unix://PATH';
 
 /**
  * Flags that are refused because they would point the server at different data, or would replace
@@ -111,7 +115,6 @@ function serverArguments(flags: readonly string[], dataDirectory: string): strin
     ...flags,
     `--name=${NAME}`,
     `--data-dir=${dataDirectory}`,
-    '--listen-peer-urls=http://127.0.0.1:0',
     '--unsafe-no-fsync',
   ];
 }
@@ -146,6 +149,8 @@ export async function serveReadOnly(
   };
   const { planCluster } = await import('../../../member/bootstrap/new-member.js');
   const { runServe } = await import('../../../server/serve.js');
+  const { parseServerConfig } = await import('../../../server/config/parse-server-config.js');
+  const { privatePorts } = await import('../../../server/private-ports.js');
   const temporary = await temporaryDirectory('etcdkit-read-only-');
   const progress = new ProgressLine(terminal, nodeClock, `copying ${source}`);
   try {
@@ -158,7 +163,8 @@ export async function serveReadOnly(
     });
     const directory = temporary.path;
     const request = { atRevision: state.revision, withoutAuth, directory, cluster, onProgress };
-    const copied = await withSource(namedSource(source, options), async (opened) => {
+    const sourceRequest = namedSource(source, options);
+    const copied = await withSource(sourceRequest, async (opened) => {
       const { path, shortfalls } = await stateOfSource(opened, 'etcdkit', state.revision);
       requireNoShortfall(shortfalls, 'nothing is served');
       const made = await copyData({ ...request, source: path, logger: silentLogger }).catch(
@@ -170,13 +176,28 @@ export async function serveReadOnly(
       // Report damage under the name that the user has typed, not that of an unpacked temporary
       // file.
       const named = (file: string) => (file === path ? source : file);
-      return { ...made, damage: made.damage.map((each) => ({ ...each, file: named(each.file) })) };
+      const damage = made.damage.map((each) => ({ ...each, file: named(each.file) }));
+      return { ...made, damage, privacy: await privacyOf(opened, sourceRequest) };
     });
     progress.end();
     for (const { file, reason } of copied.damage) terminal.error(`${file}: ${reason}\n`);
     const shown = `${source} at revision ${copied.revision}`;
-    const end = await runServe(serverArguments(flags, copied.dataDirectory), {
+    const argv = serverArguments(flags, copied.dataDirectory);
+    const parsed = parseServerConfig(argv, {}, host.readFile);
+    // If the flags are invalid, `runServe` says so and serves nothing.
+    const admitConnection =
+      parsed.kind === 'exit'
+        ? undefined
+        : await privatePorts({
+            privacy: copied.privacy,
+            config: parsed.config,
+            requiresLogin: copied.requiresLogin ? () => true : undefined,
+            advice: OTHER_WAYS_IN,
+            onRefusal: (text) => terminal.error(`Warning: ${text}\n`),
+          });
+    const end = await runServe(argv, {
       ...host,
+      admitConnection,
       // Ignore the environment: variables such as ETCD_WAL_DIR point to another server's data.
       environment: {},
       readOnlyReason: `this server is read-only: it shows ${shown}`,

@@ -6,7 +6,7 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { nodeRandom } from '../../../base/platform/random/node-random.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
-import { Client } from '../../../client/client.js';
+import type { Client } from '../../../client/client.js';
 import { planCluster } from '../../../member/bootstrap/new-member.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
@@ -35,13 +35,13 @@ const PEER_URLS = ['http://127.0.0.1:2380'];
  */
 const MEMBER_FLAGS = [`--name=${NAME}`, '--unsafe-no-fsync', '--quota-backend-bytes=-1'];
 
-/** A member that serves a restored directory on this machine. */
+/** A member that serves a restored directory to one client, which `stop` closes. */
 interface DrillMember {
-  readonly endpoint: string;
+  readonly client: Client;
   stop(): Promise<void>;
 }
 
-/** Starts a member on free loopback ports. The caller supplies it, as no tool imports the server. */
+/** Starts a member that has no port. The caller supplies it, as no tool imports the server. */
 export type StartMember = (dataDirectory: string, flags: readonly string[]) => Promise<DrillMember>;
 
 /**
@@ -112,8 +112,7 @@ async function disableAuthentication(fs: Fs, path: string): Promise<boolean> {
   return true;
 }
 
-async function useMember({ endpoint }: DrillMember, facts: SnapshotFacts): Promise<void> {
-  const client = new Client({ endpoints: [endpoint], environment: {} });
+async function useMember({ client }: DrillMember, facts: SnapshotFacts): Promise<void> {
   // Closing the client also ends a watch that gets no events.
   const limit = nodeClock.setTimer(CALLS_MILLIS, () => client.close());
   try {
@@ -126,7 +125,6 @@ async function useMember({ endpoint }: DrillMember, facts: SnapshotFacts): Promi
     );
   } finally {
     limit.cancel();
-    client.close();
   }
 }
 
