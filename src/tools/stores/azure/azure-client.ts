@@ -1,4 +1,5 @@
 import type { ContainerClient, HttpOperationResponse, IHttpClient } from '@azure/storage-blob';
+import type { Secret } from '../../../base/secret.js';
 import type { HttpTransport } from '../../../client/transport/http-transport.js';
 import {
   type Answer,
@@ -34,12 +35,12 @@ export function azureClient(
   transport: HttpTransport,
 ): ContainerClient {
   const sdk = loadOptionalSdk('@azure/storage-blob');
-  const url = `${rootOf(endpoint)}/${bucket}${signature ? `?${signature}` : ''}`;
+  const url = `${rootOf(endpoint)}/${bucket}${signature ? `?${signature.reveal()}` : ''}`;
   const options = { httpClient: httpClient(transport, token), retryOptions: { maxTries: 1 } };
-  return new sdk.ContainerClient(url, key ?? new sdk.AnonymousCredential(), options);
+  return new sdk.ContainerClient(url, key?.reveal() ?? new sdk.AnonymousCredential(), options);
 }
 
-function httpClient(transport: HttpTransport, token: string | undefined): IHttpClient {
+function httpClient(transport: HttpTransport, token: Secret | undefined): IHttpClient {
   return {
     async sendRequest(request) {
       const url = new URL(request.url);
@@ -48,7 +49,7 @@ function httpClient(transport: HttpTransport, token: string | undefined): IHttpC
         method: request.method,
         headers: {
           ...request.headers.toJson(),
-          ...(token && { authorization: `Bearer ${token}` }),
+          ...(token && { authorization: `Bearer ${token.reveal()}` }),
         },
         body: request.body,
         signal: request.abortSignal as AbortSignal | undefined,

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { TokenCredential, TokenCredentialOptions } from '@azure/identity';
 import type { StorageSharedKeyCredential } from '@azure/storage-blob';
 import { errorMessage } from '../../../base/errors.js';
+import { Secret } from '../../../base/secret.js';
 import type { HttpTransport } from '../../../client/transport/http-transport.js';
 import { limitedText } from '../bucket/answers.js';
 import type { BucketOptions } from '../bucket/bucket.js';
@@ -10,7 +11,7 @@ import { loadOptionalSdk } from '../bucket/optional-sdk.js';
 import type { CredentialSource, Expiring } from '../bucket/renewed-credentials.js';
 import { transportFor } from '../bucket/requests.js';
 import { StoreError } from '../store.js';
-import { type AzureLocation, connectionOf, noAccount } from './azure-location.js';
+import { type AzureLocation, type Connection, connectionOf, noAccount } from './azure-location.js';
 
 /*
  * Chooses where the credentials for Azure come from. The first of these that is configured is used:
@@ -29,9 +30,9 @@ const MANAGED_LOGIN = /"assignedIdentityInfo"/;
 export interface AzureCredentials extends Expiring {
   /** Names the source in messages. */
   readonly title: string;
-  readonly key?: StorageSharedKeyCredential | undefined;
-  readonly signature?: string | undefined;
-  readonly token?: string | undefined;
+  readonly key?: Secret<StorageSharedKeyCredential> | undefined;
+  readonly signature?: Secret | undefined;
+  readonly token?: Secret | undefined;
 }
 
 type Source = CredentialSource<AzureCredentials>;
@@ -63,15 +64,16 @@ export async function azureSource(
 }
 
 function secretSource(location: AzureLocation, { environment }: BucketOptions): Source | undefined {
-  const fixed = (title: string, secret: Omit<AzureCredentials, 'title'>): Source => ({
+  const fixed = (title: string, { key, signature }: Partial<Connection>): Source => ({
     title,
-    fetch: async () => ({ title, ...secret }),
+    fetch: async () => ({
+      title,
+      key: key && new Secret(key),
+      signature: signature ? new Secret(signature) : undefined,
+    }),
   });
   const connection = connectionOf(environment);
-  if (connection !== undefined) {
-    const { key, signature } = connection;
-    return fixed('AZURE_STORAGE_CONNECTION_STRING', { key, signature });
-  }
+  if (connection !== undefined) return fixed('AZURE_STORAGE_CONNECTION_STRING', connection);
   const { AZURE_STORAGE_KEY: key, AZURE_STORAGE_SAS_TOKEN: signature } = environment;
   if (key) {
     if (location.account === undefined) throw noAccount(location);
@@ -168,7 +170,11 @@ function tokenSource(
           throw client?.failure ?? error;
         });
       if (answer === null) throw new Error('the answer has no token');
-      return { title, token: answer.token, expiration: new Date(answer.expiresOnTimestamp) };
+      return {
+        title,
+        token: new Secret(answer.token),
+        expiration: new Date(answer.expiresOnTimestamp),
+      };
     },
   };
 }

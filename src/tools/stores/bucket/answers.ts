@@ -127,30 +127,48 @@ export function withMessage(reason: string, message: string): string {
   return text === '' ? reason : `${reason}: ${text}`;
 }
 
+interface Attempt {
+  readonly place: string;
+  /** The host of the service. */
+  readonly host: string;
+  /** Returns a foreign text without the credentials of the attempt. */
+  readonly masked: (text: string) => string;
+}
+
 /**
  * Describes why an attempt failed. It looks at the innermost cause, because the SDKs wrap the
- * errors that our transport throws in errors of their own.
- * @param host the host of the service
+ * errors that our transport throws in errors of their own. The result has no cause, because an SDK's
+ * error may have the request, with its credentials.
  */
 export function storeErrorOf(
   error: unknown,
-  { place, host }: { readonly place: string; readonly host: string },
+  { place, host, masked }: Attempt,
   explain: (answer: Answer) => Explanation,
 ): StoreError {
   let at = error;
   while (isError(at) && isError(at.cause)) at = at.cause;
-  if (at instanceof Refusal) return new ServiceError(place, at.answer.status, explain(at.answer));
-  if (at instanceof IncompleteAnswer) return new StoreError(`${place}: ${at.message}`, at);
+  if (at instanceof Refusal) {
+    const { answer } = at;
+    return new ServiceError(
+      place,
+      answer.status,
+      explain({ ...answer, body: masked(answer.body) }),
+    );
+  }
+  if (at instanceof IncompleteAnswer) return new StoreError(`${place}: ${at.message}`, undefined);
   // If a host name has several addresses, there is one error for each.
   if (at instanceof AggregateError) at = at.errors[0];
   const code = isError(at) ? String('code' in at ? at.code : at.name) : '';
   // This is how the SDKs of Amazon and of Azure mark the errors of their parsers.
   if (isError(at) && ('$response' in at || code === 'PARSE_ERROR')) {
-    const [problem = ''] = at.message.split('\n');
-    return new StoreError(`${place}: the service's answer is invalid: ${oneLine(problem)}`, at);
+    const [problem = ''] = masked(at.message).split('\n');
+    return new StoreError(
+      `${place}: the service's answer is invalid: ${oneLine(problem)}`,
+      undefined,
+    );
   }
-  const text = CONNECTION_TEXTS[code] ?? oneLine(errorMessage(at));
-  return new StoreError(`${place}: no connection to ${host}: ${text}`, at);
+  const text = CONNECTION_TEXTS[code] ?? oneLine(masked(errorMessage(at)));
+  return new StoreError(`${place}: no connection to ${host}: ${text}`, undefined);
 }
 
 const CONNECTION_TEXTS: Readonly<Record<string, string>> = {

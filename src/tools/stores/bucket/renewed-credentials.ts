@@ -1,5 +1,7 @@
+import { escape as escapeQuery, unescape as unescapeQuery } from 'node:querystring';
 import { errorMessage } from '../../../base/errors.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
+import { MASK, Secret } from '../../../base/secret.js';
 import { StoreError } from '../store.js';
 import { oneLine } from './answers.js';
 
@@ -10,6 +12,10 @@ const UNDATED_MILLIS = 5 * 60 * 1000;
 /** While the credentials are valid, their source is asked at most once in this time. */
 const MIN_INTERVAL_MILLIS = 30_000;
 
+/** A shorter secret, as in a test, would also match the words of a message. */
+const MIN_MASKED_LENGTH = 8;
+
+/** Credentials. Each of their secret fields is a {@link Secret}. */
 export interface Expiring {
   readonly expiration?: Date | undefined;
 }
@@ -68,7 +74,7 @@ export class RenewedCredentials<Credentials extends Expiring> {
    */
   async replace(refused: Credentials): Promise<boolean> {
     const next = this.#held !== refused ? await this.current() : await this.#renew();
-    return secretsOf(next) !== secretsOf(refused);
+    return fingerprintOf(next) !== fingerprintOf(refused);
   }
 
   #renew(): Promise<Credentials> {
@@ -89,7 +95,8 @@ export class RenewedCredentials<Credentials extends Expiring> {
         .finally(() => timer.cancel());
     }).catch((error: unknown) => {
       const reason = oneLine(errorMessage(error)).trim();
-      throw new StoreError(`no ${subject} from ${source.title}: ${reason}`, error);
+      // An SDK's error has the request with which it has asked for them, and so is not the cause.
+      throw new StoreError(`no ${subject} from ${source.title}: ${reason}`, undefined);
     });
     const now = clock.wallMillis();
     const expiry = expiryOf(credentials);
@@ -100,8 +107,24 @@ export class RenewedCredentials<Credentials extends Expiring> {
   }
 }
 
-function secretsOf(credentials: Expiring): string {
-  return JSON.stringify({ ...credentials, expiration: undefined });
+function fingerprintOf(credentials: Expiring): string {
+  return JSON.stringify([{ ...credentials, expiration: undefined }, secretTexts(credentials)]);
+}
+
+/** Masks credentials in a text of a service, a proxy or an SDK, any of which may repeat a request. */
+export function withoutCredentials(text: string, credentials: Expiring): string {
+  const secrets = secretTexts(credentials)
+    // A shared access signature is a query, of which `sig` is the secret.
+    .map((secret) => /(?:^|&)sig=([^&]+)/.exec(secret)?.[1] ?? secret)
+    .flatMap((secret) => [secret, escapeQuery(secret), unescapeQuery(secret)])
+    .filter(({ length }) => length >= MIN_MASKED_LENGTH);
+  return secrets.reduce((masked, secret) => masked.replaceAll(secret, MASK), text);
+}
+
+function secretTexts(credentials: Expiring): string[] {
+  return Object.values(credentials)
+    .map((field: unknown) => (field instanceof Secret ? field.reveal() : undefined))
+    .filter((value) => typeof value === 'string');
 }
 
 function expiryOf({ expiration }: Expiring): number {

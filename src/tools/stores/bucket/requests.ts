@@ -8,7 +8,12 @@ import {
 import { type Answer, type Explanation, ServiceError, storeErrorOf } from './answers.js';
 import type { BucketOptions, BucketRequest } from './bucket.js';
 import type { BucketLocation } from './bucket-url.js';
-import { type CredentialSource, type Expiring, RenewedCredentials } from './renewed-credentials.js';
+import {
+  type CredentialSource,
+  type Expiring,
+  RenewedCredentials,
+  withoutCredentials,
+} from './renewed-credentials.js';
 
 /*
  * The retry loop and the handling of credentials that all three clouds share. Every request to a
@@ -95,7 +100,8 @@ export class Requests<Credentials extends Expiring, Client> {
         return await call(client);
       } catch (cause) {
         signal?.throwIfAborted();
-        const error = storeErrorOf(cause, { place, host }, (answer) =>
+        const masked = (text: string): string => withoutCredentials(text, credentials);
+        const error = storeErrorOf(cause, { place, host, masked }, (answer) =>
           this.#service.explain(answer, credentials, key),
         );
         if (error instanceof ServiceError && !error.isTemporary) {

@@ -45,7 +45,10 @@ export function googleClient(
   transport: HttpTransport,
 ): GoogleClient {
   const send: HttpTransport = async (request) => {
-    const headers = { ...request.headers, ...(token && { authorization: `Bearer ${token}` }) };
+    const headers = {
+      ...request.headers,
+      ...(token && { authorization: `Bearer ${token.reveal()}` }),
+    };
     const response = await transport({ ...request, headers });
     const { status } = response;
     if (status < 300 || (status === RESUME_INCOMPLETE && request.method === 'PUT')) return response;

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { errorMessage } from '../../../base/errors.js';
+import { Secret } from '../../../base/secret.js';
 import { limitedText, withMessage } from '../bucket/answers.js';
 import type { BucketOptions } from '../bucket/bucket.js';
 import { requireSafeForTokens } from '../bucket/bucket-url.js';
@@ -7,6 +8,7 @@ import { loadOptionalSdk } from '../bucket/optional-sdk.js';
 import type { CredentialSource, Expiring } from '../bucket/renewed-credentials.js';
 import { transportFor } from '../bucket/requests.js';
 import { StoreError } from '../store.js';
+import { jsonIn } from './google-client.js';
 import type { GoogleLocation } from './google-location.js';
 
 /*
@@ -29,7 +31,7 @@ export interface GoogleCredentials extends Expiring {
   /** Names the source in messages. */
   readonly title: string;
   /** Absent for an emulator. */
-  readonly token?: string | undefined;
+  readonly token?: Secret | undefined;
 }
 
 type Source = CredentialSource<GoogleCredentials>;
@@ -55,7 +57,8 @@ export async function googleSource(
   if (location.isEmulator) return fixedSource({ title: 'STORAGE_EMULATOR_HOST' });
   requireSafeForTokens(location.endpoint);
   const { GOOGLE_OAUTH_ACCESS_TOKEN: token, GOOGLE_APPLICATION_CREDENTIALS: named } = environment;
-  if (token) return fixedSource({ title: 'GOOGLE_OAUTH_ACCESS_TOKEN', token: token.trim() });
+  if (token)
+    return fixedSource({ title: 'GOOGLE_OAUTH_ACCESS_TOKEN', token: new Secret(token.trim()) });
   const settings = environment.APPDATA || join(homeDirectory, '.config');
   const gcloud = environment.CLOUDSDK_CONFIG || join(settings, 'gcloud');
   const path = named || join(gcloud, 'application_default_credentials.json');
@@ -100,7 +103,11 @@ function fileSource(location: GoogleLocation, path: string, text: string): Sourc
       const { token } = await client.getAccessToken();
       if (!token) throw new Error('the answer has no token');
       const { expiry_date: expiry } = client.credentials;
-      return { title: path, token, expiration: expiry ? new Date(expiry) : undefined };
+      return {
+        title: path,
+        token: new Secret(token),
+        expiration: expiry ? new Date(expiry) : undefined,
+      };
     },
   };
 }
@@ -149,9 +156,15 @@ function machineSource(location: GoogleLocation, options: BucketOptions): Source
       });
       const text = await limitedText(body);
       if (status !== 200) throw new Error(withMessage(`HTTP status ${status}`, text));
-      const { access_token: token, expires_in: seconds } = JSON.parse(text);
+      // The error of `JSON.parse` would quote a part of the token.
+      const answer = jsonIn<{ access_token: unknown; expires_in: number }>(text);
+      const { access_token: token, expires_in: seconds = 0 } = answer ?? {};
       if (typeof token !== 'string' || !(seconds > 0)) throw new Error('the answer has no token');
-      return { title, token, expiration: new Date(clock.wallMillis() + 1000 * seconds) };
+      return {
+        title,
+        token: new Secret(token),
+        expiration: new Date(clock.wallMillis() + 1000 * seconds),
+      };
     },
   };
 }

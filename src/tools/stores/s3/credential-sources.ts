@@ -1,4 +1,5 @@
 import type { fromIni } from '@aws-sdk/credential-providers';
+import { Secret } from '../../../base/secret.js';
 import type { Environment } from '../../../client/proxy.js';
 import type { HttpTransport } from '../../../client/transport/http-transport.js';
 import type { CredentialSource } from '../bucket/renewed-credentials.js';
@@ -54,9 +55,8 @@ export function credentialSource(profiles: AwsProfiles, options: SourceOptions):
   const { environment, location } = options;
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = environment;
   if (accessKeyId && secretAccessKey) {
-    const token = environment.AWS_SESSION_TOKEN;
-    const keys = { accessKeyId, secretAccessKey, ...(token ? { sessionToken: token } : {}) };
-    return { title: 'the environment', fetch: async () => keys };
+    const keys = { accessKeyId, secretAccessKey, sessionToken: environment.AWS_SESSION_TOKEN };
+    return sourceOf('the environment', async () => keys);
   }
   const profile = profiles.sections[profiles.name];
   if (profile === undefined && (environment.AWS_PROFILE || 'default') !== 'default') {
@@ -79,6 +79,26 @@ export function credentialSource(profiles: AwsProfiles, options: SourceOptions):
   const variables = 'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE';
   const advice = `set ${variables}; on EC2, add instance-role=true to the bucket's URL`;
   throw noKeys(location, incompleteKeys(environment) ?? advice);
+}
+
+interface PlainKeys extends Omit<S3Credentials, 'secretAccessKey' | 'sessionToken'> {
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string | undefined;
+}
+
+function sourceOf(title: string, fetchKeys: () => Promise<PlainKeys>): Source {
+  return {
+    title,
+    async fetch() {
+      const { accessKeyId, secretAccessKey, sessionToken, expiration } = await fetchKeys();
+      return {
+        accessKeyId,
+        secretAccessKey: new Secret(secretAccessKey),
+        sessionToken: sessionToken ? new Secret(sessionToken) : undefined,
+        expiration,
+      };
+    },
+  };
 }
 
 /** Says so if the environment has only one of an access key and its secret. */
@@ -114,7 +134,7 @@ function profileSource(profiles: AwsProfiles, options: SourceOptions): Source {
   };
   // A client without a region would ask the metadata service for one.
   const callerClientConfig = { region: async () => location.region };
-  return { title, fetch: async () => loadSdk().fromIni(init)({ callerClientConfig }) };
+  return sourceOf(title, () => loadSdk().fromIni(init)({ callerClientConfig }));
 }
 
 /** Whether the profile, or one that it takes its credentials from, names the metadata service. */
@@ -138,10 +158,7 @@ function webIdentitySource(options: SourceOptions): Source | undefined {
     roleArn,
     roleSessionName: options.environment.AWS_ROLE_SESSION_NAME || 'etcdkit',
   };
-  return {
-    title: `the web identity in ${file}`,
-    fetch: async () => loadSdk().fromTokenFile(init)(),
-  };
+  return sourceOf(`the web identity in ${file}`, () => loadSdk().fromTokenFile(init)());
 }
 
 function containerSource(environment: Environment): Source | undefined {
@@ -156,19 +173,13 @@ function containerSource(environment: Environment): Source | undefined {
   if (init.awsContainerCredentialsRelativeUri + init.awsContainerCredentialsFullUri === '') {
     return undefined;
   }
-  return {
-    title: 'the role of this container',
-    fetch: async () => loadSdk().fromHttp(init)(),
-  };
+  return sourceOf('the role of this container', () => loadSdk().fromHttp(init)());
 }
 
 function instanceSource(options: SourceOptions): Source {
   requireMetadataService(options);
   const init = { ...LOCAL_SERVICE, logger: SDK_SETTINGS.logger };
-  return {
-    title: 'the role of this machine',
-    fetch: async () => loadSdk().fromInstanceMetadata(init)(),
-  };
+  return sourceOf('the role of this machine', () => loadSdk().fromInstanceMetadata(init)());
 }
 
 function requireMetadataService({ environment, location }: SourceOptions): void {

@@ -26,7 +26,7 @@ const RESULTS: Readonly<Record<string, RegExp>> = {
 /** Returns a client of Amazon's SDK that makes one attempt for each call, and checks the answer. */
 export function s3Client(
   location: S3Location,
-  credentials: S3Credentials,
+  { accessKeyId, secretAccessKey, sessionToken, expiration }: S3Credentials,
   transport: HttpTransport,
 ): S3 {
   const { S3 } = loadSdk();
@@ -38,7 +38,12 @@ export function s3Client(
   };
   const sdk = new S3({
     ...SDK_SETTINGS,
-    credentials: { ...credentials },
+    credentials: {
+      accessKeyId,
+      secretAccessKey: secretAccessKey.reveal(),
+      ...(sessionToken && { sessionToken: sessionToken.reveal() }),
+      ...(expiration && { expiration }),
+    },
     requestHandler: requestHandler(transport),
     // This region is a placeholder. Requests are signed for the real one, which the endpoint below
     // has. The real one cannot go here, because the SDK accepts only names like Amazon's, and

@@ -1,3 +1,4 @@
+import type { Secret } from '../../../base/secret.js';
 import {
   type Answer,
   type Explanation,
@@ -35,9 +36,9 @@ const LOCK_SENTENCES = [
 /** Keys that sign requests. */
 export interface S3Credentials {
   readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken?: string;
-  readonly expiration?: Date;
+  readonly secretAccessKey: Secret;
+  readonly sessionToken?: Secret | undefined;
+  readonly expiration?: Date | undefined;
 }
 
 export function explainS3(
