@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { asBuffer } from './bytes.js';
 import { isPrintable, quoteGo } from './go-format.js';
+import { withoutPrivateKeys } from './private-keys.js';
 
 /**
  * Returns a key as one line without control characters. With `auto` and `text`, a key of printable
@@ -32,10 +33,11 @@ export function shownText(text: string): string {
 
 /**
  * Escapes the control characters in a message, which may have bytes of a damaged file. They would
- * steer a terminal, and make grep take a script's log for a binary file.
+ * steer a terminal, and make grep take a script's log for a binary file. A private key that was
+ * given in place of a path is masked.
  */
 export function printableMessage(message: string): string {
-  return message.replace(/[^\t\n -~]/gu, (character) =>
+  return withoutPrivateKeys(message).replace(/[^\t\n -~]/gu, (character) =>
     /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u.test(character) ? quoteGo(character).slice(1, -1) : character,
   );
 }

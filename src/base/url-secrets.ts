@@ -1,3 +1,5 @@
+import { withoutPrivateKeys } from './private-keys.js';
+
 /*
  * Keeps the secrets in URLs out of messages, logs and saved settings. This works on the text, since
  * a URL with a secret is often one that no parser accepts: a password with an unescaped slash, an
@@ -21,10 +23,13 @@ const LOGIN = new RegExp(
 const SECRET_OPTION =
   /([?&](?:sig|[\w-]*(?:signature|secret|token|password|credential|(?:access|account|secret)[-_]?key))=)[^\s"&]*/gi;
 
-/** Masks the logins and the secret options of all URLs in a text. */
+/**
+ * Masks the logins and the secret options of all URLs in a text. Whatever repeats a user's words
+ * calls this, so it also masks a private key that was given in place of a location.
+ */
 export function withoutUrlSecrets(text: string): string {
   // Options come first, because an `@` in one of them would pass for the end of a login.
-  return text.replace(SECRET_OPTION, '$1***').replace(LOGIN, '$1***@');
+  return withoutPrivateKeys(text).replace(SECRET_OPTION, '$1***').replace(LOGIN, '$1***@');
 }
 
 export function hasUrlSecret(text: string): boolean {

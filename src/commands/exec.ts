@@ -174,7 +174,8 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
       const source = namedSource(seed, { terminal: this.terminal, flags, format: 'simple', state });
       return withSource(source, async (snapshot) => {
         const { path, shortfalls } = await stateOfSource(snapshot);
-        requireNoShortfall(shortfalls, 'the program was not started');
+        const ofUsers = snapshot.backup?.usersShortfalls ?? [];
+        requireNoShortfall([...shortfalls, ...ofUsers], 'the program was not started');
         return this.#restoreCluster(path, {
           ...request,
           privacy: await privacyOf(snapshot, source),

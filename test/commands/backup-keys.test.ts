@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { expect, it } from 'vitest';
 import { MINUTE } from '../../src/base/period.js';
+import { Secret } from '../../src/base/secret.js';
 import BackupList from '../../src/commands/backup/list.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
 import Get from '../../src/commands/get.js';
@@ -23,7 +24,12 @@ async function newKey(kind: 'recipient' | 'passphrase') {
   await writeFile(file, secret);
   const flag = `--passphrase-file=${file}`;
   return kind === 'passphrase'
-    ? { keys: { passphrase: secret, workFactor: 4 }, write: flag, read: flag, text: secret }
+    ? {
+        keys: { passphrase: new Secret(secret), workFactor: 4 },
+        write: flag,
+        read: flag,
+        text: secret,
+      }
     : {
         keys: { recipients: [recipient] },
         write: `--recipient=${recipient}`,

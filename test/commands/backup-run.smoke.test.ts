@@ -80,14 +80,14 @@ describe('backup run', () => {
     expect(manifest.raftIndex).toBeLessThanOrEqual(status.raftIndex);
   });
 
-  it('warns if an unencrypted backup joins encrypted ones', async () => {
+  it('refuses an unencrypted backup among encrypted ones', async () => {
     const directory = await tempDir();
     const recipient = `--recipient=${await identityToRecipient(await generateIdentity())}`;
     await backUp(directory, recipient);
-    expect((await backUp(directory, recipient)).stderr).not.toContain('not encrypted');
+    expect((await backUp(directory, recipient)).exitCode).toBe(0);
     const { stderr, exitCode } = await backUp(directory);
-    expect(stderr).toMatch(/^Warning: this backup is not encrypted, but .*\.db\.gz\.age\n$/);
-    expect(exitCode).toBe(0);
+    expect(stderr).toMatch(/the store is encrypted: .*\.db\.gz\.age\n/);
+    expect(exitCode).toBe(128);
   });
 
   it.each(['json', 'jsonl'])('prints the manifest with -w %s', async (format) => {

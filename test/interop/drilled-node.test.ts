@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { FileTree } from '../../src/base/platform/files/file-tree.js';
+import { Secret } from '../../src/base/secret.js';
 import { readArchive } from '../../src/tools/backup/included/archive.js';
 import { archivesIn } from '../../src/tools/backup/included/archive-name.js';
 import { layoutIn } from '../../src/tools/nodes/needs/layout.js';
@@ -95,7 +96,10 @@ async function sortedFiles(own: Machine) {
   const identities = (await own.read('key.txt')).match(/AGE-SECRET-KEY-\w+/g) ?? [];
   const archive = archivesIn(await store.list()).at(-1);
   const all = archive
-    ? await readArchive(store, archive, { identities, passphrase: undefined })
+    ? await readArchive(store, archive, {
+        identities: identities.map((each) => new Secret(each)),
+        passphrase: undefined,
+      })
     : new FileTree();
   const [needed, spare]: [string[], string[]] = [[], []];
   for (const { path } of all.files) {

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import type { Flags } from '../../base/flags/declaration.js';
+import { withoutPrivateKeys } from '../../base/private-keys.js';
 import { ToolError } from '../../base/tool-error.js';
 import { KUBEADM_MANIFESTS } from '../../tools/pods/node-layout.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
@@ -100,7 +101,8 @@ function withoutMissingKeys(context: Context, terminal: Terminal): Context {
   const present = { ...context };
   for (const setting of ['identity', 'passphrase-file']) {
     if (!(setting in context) || existsSync(String(context[setting]))) continue;
-    terminal.error(`Warning: the context's ${setting}, ${context[setting]}, is not found\n`);
+    const path = withoutPrivateKeys(String(context[setting]));
+    terminal.error(`Warning: the context's ${setting}, ${path}, is not found\n`);
     delete present[setting];
   }
   return present;

@@ -4,7 +4,7 @@ import { KUBEADM_MANIFESTS } from '../../tools/pods/node-layout.js';
 import type { Context } from '../frame/connection/contexts-file.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { decryptionKeysOf, type ENCRYPTION_FLAGS, encryptionKeysOf } from '../sources/key-flags.js';
-import { keyFilesOf, staticPodsOf, storesOf } from './backup-context.js';
+import { keyFilesOf, staticPodsOf } from './backup-context.js';
 import type { INCLUDE_FLAGS } from './include-flags.js';
 import { warningsTo } from './store-arguments.js';
 
@@ -23,7 +23,8 @@ export function destinationOf(
   return {
     location: flags.to,
     readKeys: () => encryptionKeysOf(flags, terminal),
-    contextKeys: hasKey ? { stores: storesOf(context), read } : undefined,
+    readContextKeys: hasKey ? read : undefined,
+    withoutEncryption: flags['without-encryption'],
     paths: flags.include,
     staticPods: flags['include-control-plane']
       ? (staticPodsOf(flags) ?? staticPodsOf(context) ?? KUBEADM_MANIFESTS)

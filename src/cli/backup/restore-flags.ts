@@ -86,7 +86,6 @@ const PARTIAL_FLAGS = {
   ),
   'without-leases': boolFlag('into a cluster: restore keys whose lease has ended, without a lease'),
   ...SKIP_FLAGS,
-  ...INCOMPLETE_FLAG,
   'delete-created': boolFlag('into a cluster: also delete keys that were created since the backup'),
   ...OBJECT_FLAGS,
 };
@@ -111,6 +110,11 @@ export const BACKUP_RESTORE_FLAGS = {
     'a new data directory, - for a snapshot on standard output, or the endpoint or context:NAME of a running cluster to restore keys into',
     { ifRepeated: 'refuse' },
   ),
+  'allow-incomplete': {
+    ...INCOMPLETE_FLAG['allow-incomplete'],
+    description:
+      'restore a state although it may have had other users, roles or passwords than its full backup; into a cluster: write what the source has, although it may lack keys or changes',
+  },
   ...TAG_FLAG,
   yes: CONFIRM_FLAGS.yes,
   ...SOURCE_FLAGS,

@@ -3,7 +3,7 @@ import {
   EncryptionConfigError,
   parseEncryptionConfig,
 } from '../../tools/decoding/encryption-config.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import { readConfigFile } from './config-file.js';
 
 /**
@@ -12,6 +12,9 @@ import { readConfigFile } from './config-file.js';
  * @throws CommandFailure
  */
 export async function readEncryptionConfig(path: string): Promise<EncryptionConfig> {
+  // The error about a missing file would repeat the keys.
+  if (/\bsecret"?\s*:/.test(path))
+    throw badArguments('--encryption-provider-config takes the path of a file, not its content');
   const config = await readConfigFile(path);
   try {
     return parseEncryptionConfig(config);

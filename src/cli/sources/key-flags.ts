@@ -4,7 +4,7 @@
  * those keys. "Key" in this file never means a key of etcd.
  */
 
-import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import type { DecryptionKeys, EncryptionKeys } from '../../tools/encryption/encryption-keys.js';
 import { badArguments } from '../exit.js';
@@ -31,6 +31,9 @@ export const ENCRYPTION_FLAGS = {
     `encrypt the backup with the passphrase in this file (default: the environment variable ${PASSPHRASE_VARIABLE})`,
     { ifRepeated: 'refuse' },
   ),
+  'without-encryption': boolFlag(
+    'store the backup in plain text, although the latest one in the store is encrypted, or the context or the environment has a key',
+  ),
 };
 
 /** Flags of the commands that read backups. */
@@ -54,10 +57,16 @@ export const DECRYPTION_FLAGS = {
  * Returns the encryption keys for a new backup; undefined if it is not to be encrypted.
  * @throws CommandFailure for invalid keys; StoreError if a file cannot be read
  */
-export function encryptionKeysOf(
+export async function encryptionKeysOf(
   flags: FlagValues<typeof ENCRYPTION_FLAGS>,
   terminal: Terminal,
 ): Promise<EncryptionKeys | undefined> {
+  if (flags['without-encryption']) {
+    const names = ['recipient', 'recipients-file', 'passphrase-file'] as const;
+    const given = names.find((name) => flags[name].length > 0);
+    if (given === undefined) return undefined;
+    throw badArguments(`--without-encryption cannot be used with --${given}`);
+  }
   return checked(({ encryptionKeys }, fs) =>
     encryptionKeys(fs, {
       recipients: flags.recipient,

@@ -112,7 +112,7 @@ export default class BackupRestore extends RestoreCommand {
     const snapshot = flags['to-snapshot'] || undefined;
     const output = snapshot ? await snapshotOutput(snapshot, terminal) : undefined;
     const request = { ...restoreRequest(input, context, output, terminal), decryptionKeys };
-    const options = this.restoreOptions(flags);
+    const options = { ...this.restoreOptions(flags), allowsOtherUsers: flags['allow-incomplete'] };
     const result = await restoreBackup(withBackup, request, options);
 
     if (result.kind === 'kept') {

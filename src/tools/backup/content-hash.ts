@@ -77,7 +77,7 @@ export function fingerprintOf(
 ): string | undefined {
   if (keys === undefined) return content;
   if (secret === undefined) return undefined;
-  const readers = 'passphrase' in keys ? keys.passphrase : keys.recipients.toSorted();
+  const readers = 'passphrase' in keys ? keys.passphrase.reveal() : keys.recipients.toSorted();
   return createHmac('sha256', secret)
     .update(JSON.stringify([content, readers]))
     .digest('hex');

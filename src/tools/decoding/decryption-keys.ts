@@ -1,6 +1,7 @@
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { xsalsa20poly1305 } from '@noble/ciphers/salsa.js';
 import { asBuffer } from '../../base/bytes.js';
+import type { Secret } from '../../base/secret.js';
 import { shownKey } from '../../base/shown-key.js';
 import { type DecryptionKeys, encryptionOf, keyText, lackOfKeys } from './encrypted-value.js';
 
@@ -75,7 +76,7 @@ export const PROVIDERS = {
 export interface ProviderKey {
   readonly provider: keyof typeof PROVIDERS;
   readonly name: string;
-  readonly secret: Buffer;
+  readonly secret: Secret<Buffer>;
 }
 
 /**
@@ -105,9 +106,14 @@ export class ProviderKeys implements DecryptionKeys {
     if (encryption.provider === 'kms') return lackOfKeys(encryption);
     const keys = this.#keys.filter(({ prefix }) => value.subarray(0, prefix.length).equals(prefix));
     for (const { provider, secret, prefix } of keys) {
-      const plain = opened(PROVIDERS[provider], secret, value.subarray(prefix.length), key);
+      const plain = opened(
+        PROVIDERS[provider],
+        secret.reveal(),
+        value.subarray(prefix.length),
+        key,
+      );
       const encrypt = (other: Buffer) =>
-        Buffer.concat([prefix, PROVIDERS[provider].seal(secret, other, key)]);
+        Buffer.concat([prefix, PROVIDERS[provider].seal(secret.reveal(), other, key)]);
       const result = plain === undefined ? undefined : read(plain, encrypt);
       if (result !== undefined) return result;
     }

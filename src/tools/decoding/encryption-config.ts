@@ -1,4 +1,5 @@
 import { isPlainList, isPlainObject, type PlainValue } from '../../base/plain-value.js';
+import { Secret } from '../../base/secret.js';
 import { PROVIDERS, type ProviderKey, ProviderKeys } from './decryption-keys.js';
 import type { DecryptionKeys } from './encrypted-value.js';
 import { listAt, textAt, valueAt } from './object-fields.js';
@@ -141,6 +142,6 @@ function keysOf(entry: PlainValue, path: string): ProviderKey[] {
       const sizes = keyBytes.join(' or ');
       throw new EncryptionConfigError(`${where}.secret must be ${sizes} bytes in base64`);
     }
-    return { provider, name, secret: bytes };
+    return { provider, name, secret: new Secret(bytes) };
   });
 }

@@ -5,6 +5,8 @@ import { isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { readWhole } from '../../base/platform/files/whole-file.js';
+import { hasPrivateKey } from '../../base/private-keys.js';
+import { Secret } from '../../base/secret.js';
 import { StoreError } from '../stores/store.js';
 
 /*
@@ -24,7 +26,7 @@ const SSH_RECIPIENT = /^(ssh|ecdsa|sk)-\S+ /;
 export type EncryptionKeys =
   | { readonly recipients: readonly string[] }
   | {
-      readonly passphrase: string;
+      readonly passphrase: Secret;
       /** The scrypt cost as a base-2 logarithm. Tests use a lower value than the default. */
       readonly workFactor?: number | undefined;
     };
@@ -32,14 +34,14 @@ export type EncryptionKeys =
 /** The secrets for decrypting a backup. Each of them is tried. */
 export interface DecryptionKeys {
   /** age identities (`AGE-SECRET-KEY-1…`), and private SSH keys without a passphrase. */
-  readonly identities: readonly string[];
-  readonly passphrase: string | undefined;
+  readonly identities: readonly Secret[];
+  readonly passphrase: Secret | undefined;
   /**
    * The bytes of the passphrase file taken as plain UTF-8, so that a byte order mark, for example,
    * is part of the passphrase. This field is set only if it differs from `passphrase`. etcdkit
    * 0.1.0 read the file in this way, so its backups need this form.
    */
-  readonly rawPassphrase?: string | undefined;
+  readonly rawPassphrase?: Secret | undefined;
 }
 
 /** A key is missing, wrong or invalid. This says nothing about the state of the backup. */
@@ -87,7 +89,7 @@ export async function encryptionKeys(
       'ETCDKIT_BACKUP_PASSPHRASE is empty: set it, or unset it for a backup that is not encrypted',
     );
   }
-  return passphrase === undefined ? undefined : { passphrase };
+  return passphrase === undefined ? undefined : { passphrase: new Secret(passphrase) };
 }
 
 export function isSshRecipient(text: string): boolean {
@@ -106,7 +108,8 @@ export async function ageRecipient(text: string): Promise<string | Recipient> {
  * Returns an identity in the form that the age library takes.
  * @internal left out of the published declarations, because users lack the library's types
  */
-export async function ageIdentity(text: string): Promise<string | Identity> {
+export async function ageIdentity(identity: Secret): Promise<string | Identity> {
+  const text = identity.reveal();
   if (SSH_IDENTITY.test(text)) return (await import('./ssh-key.js')).sshIdentity(text);
   return text;
 }
@@ -130,9 +133,9 @@ export async function decryptionKeys(
 ): Promise<DecryptionKeys> {
   const phrases =
     passphraseFile === ''
-      ? { passphrase: passphrase || undefined }
+      ? { passphrase: passphrase ? new Secret(passphrase) : undefined }
       : await readPassphrase(fs, passphraseFile);
-  const identities: string[] = [];
+  const identities: Secret[] = [];
   for (const path of [identityFile].flat()) {
     if (path !== '') identities.push(...(await readIdentities(fs, path, phrases.passphrase)));
   }
@@ -143,15 +146,15 @@ export async function decryptionKeys(
 async function readIdentities(
   fs: Fs,
   path: string,
-  passphrase: string | undefined,
-): Promise<readonly string[]> {
+  passphrase: Secret | undefined,
+): Promise<readonly Secret[]> {
   const text = await readText(fs, path);
   if (SSH_IDENTITY.test(text.trim())) {
     const { unlockedSshKey } = await import('./ssh-key.js');
     try {
-      return [unlockedSshKey(text, passphrase)];
+      return [new Secret(unlockedSshKey(text, passphrase?.reveal()))];
     } catch (error) {
-      throw new BackupKeyError(`${path}: ${errorMessage(error)}`, { cause: error });
+      throw new BackupKeyError(`${path}: ${errorMessage(error)}`);
     }
   }
   const { Decrypter } = await import('age-encryption');
@@ -168,21 +171,28 @@ async function readIdentities(
     }
     try {
       new Decrypter().addIdentity(identity);
-    } catch (error) {
-      throw new BackupKeyError(`${path} has an invalid identity`, { cause: error });
+    } catch {
+      // The library's error is dropped, because it quotes the key.
+      throw new BackupKeyError(`${path} has an invalid identity`);
     }
   }
-  return identities;
+  return identities.map((identity) => new Secret(identity));
 }
 
 /** Returns the public key of one of {@link DecryptionKeys.identities}. */
-export async function recipientOf(identity: string): Promise<string> {
-  if (SSH_IDENTITY.test(identity)) return (await import('./ssh-key.js')).sshPublicKey(identity);
-  return (await import('age-encryption')).identityToRecipient(identity);
+export async function recipientOf(identity: Secret): Promise<string> {
+  const text = identity.reveal();
+  if (SSH_IDENTITY.test(text)) return (await import('./ssh-key.js')).sshPublicKey(text);
+  return (await import('age-encryption')).identityToRecipient(text);
 }
 
 async function checkRecipients(recipients: readonly string[]): Promise<void> {
   const { Encrypter } = await import('age-encryption');
+  if (recipients.some(hasPrivateKey)) {
+    throw new BackupKeyError(
+      'a private key is given as a recipient: "age-keygen -y FILE" or "ssh-keygen -y -f FILE" prints its public key',
+    );
+  }
   for (const recipient of recipients) {
     try {
       new Encrypter().addRecipient(await ageRecipient(recipient));
@@ -190,13 +200,13 @@ async function checkRecipients(recipients: readonly string[]): Promise<void> {
       const [sshKind] = SSH_RECIPIENT.exec(recipient) ?? [];
       if (sshKind !== undefined) {
         const message = `invalid recipient ${sshKind}...: ${errorMessage(error)}`;
-        throw new BackupKeyError(message, { cause: error });
+        throw new BackupKeyError(message);
       }
-      // Show the text only if it looks like a recipient: it could be a secret identity passed by
-      // mistake.
-      const shown = recipient.startsWith('age1') ? `invalid recipient ${recipient}: ` : '';
+      // Show the text only if it looks like a recipient: it could be a passphrase. The library's
+      // error is dropped, because it quotes any text.
+      const shown = /^age1[a-z0-9]*$/.test(recipient) ? `invalid recipient ${recipient}: ` : '';
       const message = `${shown}an age recipient starts with age1 and must be copied completely`;
-      throw new BackupKeyError(message, { cause: error });
+      throw new BackupKeyError(message);
     }
   }
 }
@@ -213,7 +223,7 @@ function keysIn(text: string, path: string): readonly string[] {
 async function readPassphrase(
   fs: Fs,
   path: string,
-): Promise<{ readonly passphrase: string; readonly rawPassphrase?: string }> {
+): Promise<{ readonly passphrase: Secret; readonly rawPassphrase?: Secret }> {
   const content = await readBytes(fs, path);
   const rawPassphrase = content.toString().replace(/\r?\n$/, '');
   let passphrase = rawPassphrase;
@@ -224,7 +234,8 @@ async function readPassphrase(
     if (!(error instanceof TextError)) throw error;
   }
   if (passphrase === '') throw new BackupKeyError(`there is no passphrase in ${path}`);
-  return passphrase === rawPassphrase ? { passphrase } : { passphrase, rawPassphrase };
+  if (passphrase === rawPassphrase) return { passphrase: new Secret(passphrase) };
+  return { passphrase: new Secret(passphrase), rawPassphrase: new Secret(rawPassphrase) };
 }
 
 async function readText(fs: Fs, path: string): Promise<string> {
@@ -238,6 +249,8 @@ async function readText(fs: Fs, path: string): Promise<string> {
 }
 
 async function readBytes(fs: Fs, path: string): Promise<Buffer> {
+  if (hasPrivateKey(path))
+    throw new BackupKeyError('a private key is given where the path of a key file belongs');
   try {
     const content = await readWhole(fs, path, MAX_KEY_FILE_BYTES + 1);
     if (content.length <= MAX_KEY_FILE_BYTES) return content;

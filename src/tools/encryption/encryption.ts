@@ -1,6 +1,7 @@
 import type { Decrypter } from 'age-encryption';
 import { oneByOne, startingWith } from '../../base/chunks.js';
 import { errorMessage } from '../../base/errors.js';
+import type { Secret } from '../../base/secret.js';
 import { BackupDamage } from '../archives/damage.js';
 import { decryptedPayload } from './age-payload.js';
 import {
@@ -31,11 +32,12 @@ const NO_MATCH = 'no identity matched';
 const WRONG_IDENTITY = 'it is encrypted for another age recipient';
 const WRONG_PASSPHRASE = 'the passphrase is wrong';
 const MISSING_PASSPHRASE = 'it is encrypted with a passphrase, and none was given';
+const INVALID_IDENTITY = 'an identity is neither an age key nor an SSH key without a passphrase';
 const MISSING_IDENTITY = 'it is encrypted for an age recipient, and no identity was given';
 
 const NO_KEYS: DecryptionKeys = { identities: [], passphrase: undefined };
 
-const decrypters = new WeakMap<readonly string[], Promise<Decrypter>>();
+const decrypters = new WeakMap<readonly Secret[], Promise<Decrypter>>();
 
 /** Encrypts as a stream. The program `age` can decrypt the result, too. */
 export async function* encrypted(
@@ -117,10 +119,15 @@ async function decrypterFor(
 /**
  * Parsing the identities costs more than decrypting a small file, so it is done once for all files.
  */
-function decrypterOfIdentities(identities: readonly string[]): Promise<Decrypter> {
+function decrypterOfIdentities(identities: readonly Secret[]): Promise<Decrypter> {
   const create = async (): Promise<Decrypter> => {
     const decrypter = new (await import('age-encryption')).Decrypter();
-    for (const identity of identities) decrypter.addIdentity(await ageIdentity(identity));
+    try {
+      for (const identity of identities) decrypter.addIdentity(await ageIdentity(identity));
+    } catch {
+      // The errors of the parsers quote the key. Only a caller of the library can give such a key.
+      throw new BackupKeyError(INVALID_IDENTITY);
+    }
     return decrypter;
   };
   const decrypter = decrypters.get(identities) ?? create();

@@ -1,6 +1,7 @@
 import { randomBytes, scrypt } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { Identity, Recipient, Stanza } from 'age-encryption';
+import type { Secret } from '../../base/secret.js';
 import { TAG_BYTES } from './chacha20-poly1305.js';
 import { FILE_KEY_BYTES, sealFileKey, unpaddedBase64, unsealFileKey } from './file-key.js';
 
@@ -28,10 +29,10 @@ const BLOCK_SIZE = 8;
 
 /** Encrypts the key of a file with a passphrase. */
 export class PassphraseRecipient implements Recipient {
-  readonly #passphrase: string;
+  readonly #passphrase: Secret;
   readonly #workFactor: number;
 
-  constructor(passphrase: string, workFactor = WORK_FACTOR) {
+  constructor(passphrase: Secret, workFactor = WORK_FACTOR) {
     this.#passphrase = passphrase;
     this.#workFactor = workFactor;
   }
@@ -46,9 +47,9 @@ export class PassphraseRecipient implements Recipient {
 
 /** Decrypts the key of a file that was encrypted with a passphrase. */
 export class PassphraseIdentity implements Identity {
-  readonly #passphrase: string;
+  readonly #passphrase: Secret;
 
-  constructor(passphrase: string) {
+  constructor(passphrase: Secret) {
     this.#passphrase = passphrase;
   }
 
@@ -73,9 +74,9 @@ export class PassphraseIdentity implements Identity {
 const LABEL = Buffer.from('age-encryption.org/v1/scrypt');
 const deriveKey = promisify<string, Buffer, number, object, Buffer>(scrypt);
 
-function keyOf(passphrase: string, salt: Buffer, work: number): Promise<Buffer> {
+function keyOf(passphrase: Secret, salt: Buffer, work: number): Promise<Buffer> {
   const N = 2 ** work;
   // Twice the memory that the algorithm needs, so that this limit is never reached.
   const options = { N, r: BLOCK_SIZE, p: 1, maxmem: 256 * N * BLOCK_SIZE };
-  return deriveKey(passphrase, Buffer.concat([LABEL, salt]), KEY_BYTES, options);
+  return deriveKey(passphrase.reveal(), Buffer.concat([LABEL, salt]), KEY_BYTES, options);
 }

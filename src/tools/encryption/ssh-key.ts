@@ -63,7 +63,7 @@ export function unlockedSshKey(text: string, passphrase: string | undefined): st
   try {
     key = sshpk.parsePrivateKey(text, 'pem');
   } catch (error) {
-    if (!(error instanceof sshpk.KeyEncryptedError)) throw new Error(INVALID, { cause: error });
+    if (!(error instanceof sshpk.KeyEncryptedError)) throw new Error(INVALID);
     if (passphrase === undefined) throw new Error('it has a passphrase, and none was given');
     key = parsed(() => sshpk.parsePrivateKey(text, 'pem', { passphrase }), WRONG_PASSPHRASE);
   }
@@ -105,8 +105,8 @@ const WRONG_PASSPHRASE = 'the passphrase of the SSH key is wrong';
 function parsed<Key>(parse: () => Key, message = INVALID): Key {
   try {
     return parse();
-  } catch (error) {
-    throw new Error(message, { cause: error });
+  } catch {
+    throw new Error(message);
   }
 }
 

@@ -1,6 +1,7 @@
 import { toError } from '../../base/errors.js';
 import type { OperationOptions } from '../../base/operation.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { Secret } from '../../base/secret.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { ClientOptions } from '../../client/client.js';
@@ -31,7 +32,10 @@ export interface BackupAccess extends OperationOptions {
 }
 
 export function keysOf({ identities = [], passphrase }: BackupAccess): DecryptionKeys {
-  return { identities, passphrase };
+  return {
+    identities: identities.map((identity) => new Secret(identity)),
+    passphrase: passphrase === undefined ? undefined : new Secret(passphrase),
+  };
 }
 
 /** Returns a function that makes the options for a call that starts now. */

@@ -6,7 +6,7 @@ import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import { isPlain, withTlsFiles } from '../../client/tls-files.js';
 import { COMPRESSIONS } from '../archives/compression-kind.js';
-import { backUp } from '../backup/making/back-up.js';
+import { backUp, MissingEncryptionError } from '../backup/making/back-up.js';
 import { checkBackups } from '../backup/restore/check-backups.js';
 import { encryptionKeys } from '../encryption/encryption-keys.js';
 import { chooseMember, type SnapshotSource } from '../files/snapshots/snapshot-source.js';
@@ -17,6 +17,8 @@ import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js
  * operations as `backup run` and `backup verify`.
  */
 
+const ENCRYPTION_ADVICE = 'give recipients or a passphrase, or set withoutEncryption';
+
 export interface BackupOptions extends OperationOptions, Pick<BackupAccess, 'onNotice'> {
   /** Default: gzip. zstd is several times faster. */
   readonly compression?: 'gzip' | 'zstd' | undefined;
@@ -24,6 +26,11 @@ export interface BackupOptions extends OperationOptions, Pick<BackupAccess, 'onN
   readonly recipients?: readonly string[] | undefined;
   /** Encrypts the backup with this passphrase instead. */
   readonly passphrase?: string | undefined;
+  /**
+   * Asks for an unencrypted backup. Without it and without a key, the backup is refused if the latest
+   * one in the store is encrypted, or if `recipients` or `passphrase` is present but undefined.
+   */
+  readonly withoutEncryption?: boolean | undefined;
   /** Accepts that the cluster has keys of the v2 API, which no snapshot includes. */
   readonly withoutV2Keys?: boolean | undefined;
 }
@@ -61,11 +68,16 @@ export async function makeBackup(
   if (!COMPRESSIONS.includes(compression)) {
     throw new ToolError('invalid-argument', `the compression must be ${COMPRESSIONS.join(' or ')}`);
   }
+  const { withoutEncryption = false } = options;
+  const hasKey = Boolean(passphrase || recipients);
+  if (hasKey && withoutEncryption) {
+    const message = 'withoutEncryption cannot be used with recipients or a passphrase';
+    throw new ToolError('invalid-argument', message);
+  }
   const unset = ['passphrase', 'recipients'].find((name) => name in options);
-  if (unset !== undefined && !passphrase && !recipients) {
-    const warning = `the option ${unset} has no value, so the backup is not encrypted`;
-    if (onNotice === undefined) process.emitWarning(warning);
-    else onNotice(`Warning: ${warning}`);
+  if (unset !== undefined && !hasKey && !withoutEncryption) {
+    const message = `the option ${unset} has no value; ${ENCRYPTION_ADVICE}`;
+    throw new ToolError('invalid-argument', message);
   }
   const clients: Client[] = [];
   const source = async (): Promise<SnapshotSource> => {
@@ -94,14 +106,19 @@ export async function makeBackup(
   const onWarning = (warning: string): void => onNotice?.(`Warning: ${warning}`);
   const given = {
     recipients: recipients ?? [],
-    passphrase,
+    passphrase: passphrase ?? undefined,
     recipientsFile: '',
     passphraseFile: '',
   };
   try {
     const { name, location, revision, keys } = await backUp({
       origin: { open: source, close },
-      destination: { location: to, readKeys: () => encryptionKeys(nodeFs, given), onWarning },
+      destination: {
+        location: to,
+        readKeys: () => encryptionKeys(nodeFs, given),
+        withoutEncryption,
+        onWarning,
+      },
       compression,
       withoutV2Keys: options.withoutV2Keys,
       retention: undefined,
@@ -114,6 +131,9 @@ export async function makeBackup(
     });
     return { name, location, revision, keys };
   } catch (error) {
+    // The hint of the error names flags.
+    if (error instanceof MissingEncryptionError)
+      throw new ToolError(error.kind, `${error.message}; ${ENCRYPTION_ADVICE}`);
     throw exportedError(error, signal);
   }
 }

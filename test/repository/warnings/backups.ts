@@ -19,15 +19,11 @@ export const BACKUP_WARNINGS: Record<string, string[]> = {
   ],
   'tools/backup/making/follow-backups.ts': [
     'passes on the warnings of make-backup.ts; see run-report.ts',
-    'an unencrypted backup joins encrypted ones: it is whole, and as the flags ask',
     'without --keep-within, changes are kept for a day: that is the documented default',
-    'prints the three above, each once',
+    'prints the two above, each once',
   ],
   'tools/backup/making/imported-cluster.ts': [
     'an older, imported backup keeps its derived cluster id: both backups restore, and retention keeps more',
-  ],
-  'tools/backup/making/run-backup.ts': [
-    'an unencrypted backup joins encrypted ones: it is whole, and as the flags ask',
   ],
   'tools/backup/retention/prune.ts': [
     'a backup has lost its file: pruning does not count it as sound, and backup verify fails on it',
@@ -51,14 +47,12 @@ export const BACKUP_WARNINGS: Record<string, string[]> = {
     'the members cannot be listed: all keys are stored, and the daily full backup has the members',
   ],
   'tools/backup/segments/users-watch.ts': [
-    'the users cannot be read: all keys are stored, and the daily full backup has the users',
-    'etcd 3.4 does not show a new password: likewise',
+    'the users cannot be read: all keys are stored, with a mark at which a restore stops',
+    'etcd 3.4 without metrics does not show a new password: likewise',
     'declares the method that prints these two',
     'prints these two, each once',
   ],
   'tools/library/backups.ts': [
-    'an option for encryption is undefined: the backup is whole',
-    'the same, for a caller with onNotice',
     'passes the next one to onNotice',
     'passes on the warnings of make-backup.ts; see run-report.ts. Shortfalls are thrown',
   ],

@@ -3,6 +3,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { newPartPath } from '../../../src/base/platform/files/temporary-names.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
+import { Secret } from '../../../src/base/secret.js';
 import { BackupDamage } from '../../../src/tools/archives/damage.js';
 import { readManifest } from '../../../src/tools/backup/catalog.js';
 import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
@@ -38,12 +39,15 @@ let wrongKeys: DecryptionKeys;
 beforeAll(async () => {
   await store.prepare();
   const identity = await generateIdentity();
-  keys = { identities: [identity], passphrase: 'right' };
-  wrongKeys = { identities: [await generateIdentity()], passphrase: 'wrong' };
+  keys = { identities: [new Secret(identity)], passphrase: new Secret('right') };
+  wrongKeys = {
+    identities: [new Secret(await generateIdentity())],
+    passphrase: new Secret('wrong'),
+  };
   const readers: readonly (EncryptionKeys | undefined)[] = [
     undefined,
     { recipients: [await identityToRecipient(identity)] },
-    { passphrase: 'right', workFactor: 4 },
+    { passphrase: new Secret('right'), workFactor: 4 },
   ];
   for (const reader of readers) {
     // The second backup has the same data as the first, so both share one file.

@@ -1,14 +1,11 @@
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { Secret } from '../../../src/base/secret.js';
 import { BackupDamage } from '../../../src/tools/archives/damage.js';
 import { CIPHER, chooseCipher } from '../../../src/tools/encryption/chacha20-poly1305.js';
 import { decrypted, encrypted } from '../../../src/tools/encryption/encryption.js';
-import {
-  type DecryptionKeys,
-  decryptionKeys,
-  encryptionKeys,
-} from '../../../src/tools/encryption/encryption-keys.js';
+import { decryptionKeys, encryptionKeys } from '../../../src/tools/encryption/encryption-keys.js';
 import { putFile } from '../../storage/wal/support.js';
 
 const CONTENT = Buffer.alloc(300_000, 'some data ');
@@ -39,9 +36,15 @@ async function collected(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
   return Buffer.concat(all);
 }
 
-function opened(content: Buffer, keys: Partial<DecryptionKeys>): Promise<Buffer> {
+function opened(
+  content: Buffer,
+  { identities = [], passphrase }: { identities?: string[]; passphrase?: string },
+): Promise<Buffer> {
   return collected(
-    decrypted(inPieces(content), { identities: [], passphrase: undefined, ...keys }),
+    decrypted(inPieces(content), {
+      identities: identities.map((each) => new Secret(each)),
+      passphrase: passphrase === undefined ? undefined : new Secret(passphrase),
+    }),
   );
 }
 
@@ -105,7 +108,7 @@ describe('encryption for recipients', () => {
       yield sealed.subarray(0, 100_000);
       throw failure;
     }
-    const keys = { identities: [identity], passphrase: undefined };
+    const keys = { identities: [new Secret(identity)], passphrase: undefined };
     await expect(collected(decrypted(failing(), keys))).rejects.toBe(failure);
     const recipients = [recipient];
     await expect(collected(encrypted(failing(), { recipients }))).rejects.toBe(failure);
@@ -115,7 +118,7 @@ describe('encryption for recipients', () => {
 describe('encryption with a passphrase', () => {
   it('can be decrypted only with that passphrase', async () => {
     const file = await collected(
-      encrypted(inPieces(CONTENT), { passphrase: 'right', workFactor: 10 }),
+      encrypted(inPieces(CONTENT), { passphrase: new Secret('right'), workFactor: 10 }),
     );
     expect((await opened(file, { passphrase: 'right' })).equals(CONTENT)).toBe(true);
     await expect(opened(file, { passphrase: 'wrong' })).rejects.toThrow('the passphrase is wrong');
@@ -133,10 +136,9 @@ describe('key files', () => {
     await putFile(fs, '/recipients', Buffer.from(`# me\n\n${recipient}\r\n`));
     await putFile(fs, '/passphrase', Buffer.from(' with spaces \n'));
     const settings = { identityFile: '/identity', passphraseFile: '/passphrase' };
-    expect(await decryptionKeys(fs, { ...settings, passphrase: 'unused' })).toEqual({
-      identities: [identity],
-      passphrase: ' with spaces ',
-    });
+    const keys = await decryptionKeys(fs, { ...settings, passphrase: 'unused' });
+    expect(keys.identities.map((each) => each.reveal())).toEqual([identity]);
+    expect([keys.passphrase?.reveal(), keys.rawPassphrase]).toEqual([' with spaces ', undefined]);
     const recipientsFile = '/recipients';
     expect(
       await encryptionKeys(fs, { ...NO_SETTINGS, recipients: [recipient], recipientsFile }),

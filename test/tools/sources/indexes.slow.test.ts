@@ -4,6 +4,7 @@ import { basename, join } from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { boundsOf } from '../../../src/base/range-bounds.js';
+import { Secret } from '../../../src/base/secret.js';
 import BackupVerify from '../../../src/commands/backup/verify.js';
 import Get from '../../../src/commands/get.js';
 import History from '../../../src/commands/history.js';
@@ -150,7 +151,7 @@ async function reading(
   } as BackupStore;
   const access = {
     store,
-    keys: { identities: [identity], passphrase: undefined },
+    keys: { identities: [new Secret(identity)], passphrase: undefined },
     indexFiles: new Set(files.map(({ name }) => name)),
     temporaryDirectory: () => tempDir(),
   };
@@ -315,7 +316,7 @@ it('backup verify warns of a damaged or wrong index, and --reindex mends it', as
   const [{ manifest, segments } = expect.unreachable()] = (await readInventory(store)).chains;
   const [one = expect.unreachable(), other = expect.unreachable()] = segments.slice(-2);
   const reader = new SegmentReader(store, manifest, {
-    identities: [identity],
+    identities: [new Secret(identity)],
     passphrase: undefined,
   });
   const parts = [(await reader.read(other)).body ?? expect.unreachable()];
@@ -356,7 +357,7 @@ it('--reindex adds indexes to a store without them, for no key that the changes 
     } = expect.unreachable(),
   ] = (await readInventory(store)).chains;
   const reader = new SegmentReader(store, manifest, {
-    identities: [stranger],
+    identities: [new Secret(stranger)],
     passphrase: undefined,
   });
   for (const path of await indexPaths(directory))

@@ -5,6 +5,7 @@
  */
 
 import { errorMessage } from '../../../base/errors.js';
+import { withoutPrivateKeys } from '../../../base/private-keys.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { type FoundCommand, UnknownCommandError } from '../args/command-tree.js';
@@ -38,7 +39,7 @@ export async function wrongLineReport(
   error: UnknownCommandError | ParseError,
   failed: FailedLine,
 ): Promise<string> {
-  const [headline] = error.message.split('\n');
+  const [headline = ''] = error.message.split('\n');
   const corrections = await correctionsFor(failed);
   // If the error is about a flag's value and the suggested line still has that value, the line
   // would only fail again. Point to the help instead.
@@ -48,7 +49,7 @@ export async function wrongLineReport(
     corrections.length > 0 && !isRepetition
       ? correctionsText(corrections, failed)
       : helpAdvice(error, failed);
-  return `Error: ${headline}\n${advice}`;
+  return `Error: ${withoutPrivateKeys(headline)}\n${advice}`;
 }
 
 /**

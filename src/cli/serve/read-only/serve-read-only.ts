@@ -166,7 +166,8 @@ export async function serveReadOnly(
     const sourceRequest = namedSource(source, options);
     const copied = await withSource(sourceRequest, async (opened) => {
       const { path, shortfalls } = await stateOfSource(opened, 'etcdkit', state.revision);
-      requireNoShortfall(shortfalls, 'nothing is served');
+      const ofUsers = withoutAuth ? [] : (opened.backup?.usersShortfalls ?? []);
+      requireNoShortfall([...shortfalls, ...ofUsers], 'nothing is served');
       const made = await copyData({ ...request, source: path, logger: silentLogger }).catch(
         (error: unknown) => {
           const message = `${source}: ${errorMessage(error)}`;

@@ -4,7 +4,7 @@ import {
   recipientOf,
 } from '../../encryption/encryption-keys.js';
 import { type BackupStore, isFileRefusal } from '../../stores/store.js';
-import { readCatalog } from '../catalog.js';
+import { type CatalogEntry, readCatalog } from '../catalog.js';
 import { recipientId } from './key-ids.js';
 
 /** The latest encrypted backup is looked for among this many. */
@@ -18,12 +18,9 @@ const SEARCHED_BACKUPS = 8;
  */
 export async function encryptionKeysFrom(
   { identities, passphrase }: DecryptionKeys,
-  store: BackupStore,
+  store: BackupStore | undefined,
 ): Promise<EncryptionKeys> {
-  const entries = await readCatalog(store, { limit: SEARCHED_BACKUPS }).catch((error: unknown) => {
-    if (isFileRefusal(error)) return [];
-    throw error;
-  });
+  const entries = store === undefined ? [] : await latestEntries(store);
   const manifests = entries.flatMap(({ manifest }) => (manifest instanceof Error ? [] : manifest));
   const latest = manifests.findLast(({ key_kind }) => key_kind !== undefined);
   const usesPassphrase = identities.length === 0 || latest?.key_kind === 'passphrase';
@@ -31,4 +28,11 @@ export async function encryptionKeysFrom(
   const own = await Promise.all(identities.map(recipientOf));
   const current = own.filter((recipient) => latest?.key_ids?.includes(recipientId(recipient)));
   return { recipients: current.length > 0 ? current : own.slice(-1) };
+}
+
+function latestEntries(store: BackupStore): Promise<readonly CatalogEntry[]> {
+  return readCatalog(store, { limit: SEARCHED_BACKUPS }).catch((error: unknown) => {
+    if (isFileRefusal(error)) return [];
+    throw error;
+  });
 }

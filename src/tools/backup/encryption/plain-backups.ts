@@ -1,3 +1,4 @@
+import type { Clock } from '../../../base/platform/time/clock.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
 import type { BackupStore, StoredFile } from '../../stores/store.js';
@@ -38,7 +39,7 @@ export class MissingEncryptionError extends ToolError {
 export function requireEncryption(
   writer: Protection & { readonly store: BackupStore },
   files: readonly StoredFile[],
-  nowMillis: number,
+  clock: Clock,
 ): void {
   if (writer.keys !== undefined || writer.withoutEncryption) return;
   const data = files.flatMap(({ name }) => {
@@ -46,7 +47,10 @@ export function requireEncryption(
     return backup === undefined ? [] : [{ name, millis: millisOfName(backup) }];
   });
   // A date in the future is from a wrong clock, there or here, so either may be the latest backup.
-  const latest = [data.at(-1), data.findLast(({ millis }) => !isInFuture(millis, nowMillis))];
+  const latest = [
+    data.at(-1),
+    data.findLast(({ millis }) => !isInFuture(millis, clock.wallMillis())),
+  ];
   const encrypted = latest.find((file) => file?.name.endsWith('.age'));
   if (encrypted !== undefined)
     throw new MissingEncryptionError(writer.store.locate(encrypted.name));

@@ -4,19 +4,26 @@ import { runOnSchedule, type ScheduledWork } from '../../../base/platform/time/s
 import { requireNoShortfall } from '../../../base/shortfall.js';
 import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { openStoreForWriting } from '../../stores/open-store.js';
-import type { BackupStore } from '../../stores/store.js';
+import { type BackupStore, unlessRefused } from '../../stores/store.js';
 import { backupError } from '../backup-error.js';
+import { requireEncryption } from '../encryption/plain-backups.js';
 import type { Manifest } from '../manifest.js';
 import { recordOutcome } from '../metrics/outcome-recorder.js';
 import { checkedSnapshot, packed } from '../snapshot-stream.js';
 import { type AcceptedShortfalls, backupShortfalls } from './backup-shortfalls.js';
-import { type Destination, type DestinationOptions, openDestination } from './destination.js';
+import {
+  type Destination,
+  type DestinationOptions,
+  keysOfContext,
+  openDestination,
+} from './destination.js';
 import { type BackupEvent, type BackupJob, type BackupResult, makeBackup } from './make-backup.js';
 import { checkSnapshotFile } from './snapshot-import.js';
 import type { TimeClues } from './snapshot-time.js';
 
 /* Full backups for `backup run` and the exported tools: once, on a schedule, or as a stream. */
 
+export { MissingEncryptionError } from '../encryption/plain-backups.js';
 export { validTags } from '../tags.js';
 export type { BackupEvent, DestinationOptions };
 
@@ -77,6 +84,8 @@ export async function backUpOnSchedule(
   timing: Pick<ScheduledWork, 'schedule' | 'onFailure'>,
 ): Promise<void> {
   const run = await open(options);
+  // Each backup checks this itself, but a service that does not start is noticed sooner.
+  if (run.keys === undefined) await recordingFailure(run, requirePlainStore(run));
   const backUpAt = async (due: number, signal: AbortSignal): Promise<void> => {
     // Reopen the store to reload the bucket's credentials, because their file may have changed.
     const store = await recordingFailure(run, openStoreForWriting(run.destination.location));
@@ -107,7 +116,7 @@ export async function streamBackup(
   transfer: Transfer,
 ): Promise<void> {
   const { destination, compression, withProgress } = transfer;
-  const keys = await destination.readKeys();
+  const keys = (await destination.readKeys()) ?? (await keysOfContext(destination));
   const source = await openMember();
   if (source.warning !== undefined) destination.onWarning(source.warning);
   await withProgress(async (report) => {
@@ -120,6 +129,12 @@ export async function streamBackup(
 
 async function open(run: BackupRequest): Promise<OpenRun> {
   return { ...run, ...(await recordingFailure(run, openDestination(run.destination))) };
+}
+
+/** A store that fails now is left to the backups, which are retried. */
+async function requirePlainStore(run: OpenRun): Promise<void> {
+  const files = await run.store.list().catch(unlessRefused);
+  requireEncryption(run, files ?? [], nodeClock);
 }
 
 function backUpFromOrigin(run: OpenRun, signal: AbortSignal, due?: number): Promise<BackupResult> {

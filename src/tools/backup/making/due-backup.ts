@@ -9,6 +9,7 @@ import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { openStoreForWriting } from '../../stores/open-store.js';
 import { StoreError } from '../../stores/store.js';
 import { doubtText } from '../doubt.js';
+import { MissingEncryptionError } from '../encryption/plain-backups.js';
 import { lastDrill, type Outcome, OutcomeGauges } from '../metrics/backup-metrics.js';
 import { parseRetention } from '../retention/policy.js';
 import { type BackupEvent, makeBackup } from './make-backup.js';
@@ -105,6 +106,12 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
     onEvent,
     // The caller records failures, because it also sees those of this thread.
     record: (outcome) => outcome && report({ kind: 'backup', outcome }),
+  }).catch((error: unknown) => {
+    if (!(error instanceof MissingEncryptionError)) throw error;
+    // The hint of the error names the flags of `backup run`.
+    const advice =
+      'set --backup-recipients-file or --backup-passphrase-file, or turn the store to plain text with one "etcdkit backup run --without-encryption"';
+    throw new Error(`${error.message}; ${advice}`);
   });
   // This is not thrown, because a retry would find the same fault.
   if (manifest.doubt !== undefined) report({ kind: 'doubtful', reason: doubtText(manifest) });

@@ -13,7 +13,6 @@ import { Follower } from '../segments/follower.js';
 import type { FollowerOptions } from '../segments/follower-options.js';
 import { type AcceptedShortfalls, backupShortfalls } from './backup-shortfalls.js';
 import { applyRetention, type BackupEvent, type BackupJob, makeBackup } from './make-backup.js';
-import { encryptionWarning } from './run-backup.js';
 
 /*
  * The backup follower itself (`segments/follower.ts`) receives and stores changes. This file gives
@@ -150,7 +149,6 @@ export async function followBackups(job: FollowJob): Promise<void> {
   });
   const run = async (): Promise<void> => {
     await store.prepare();
-    warn(await encryptionWarning(store, keys));
     if (retention !== undefined && retention.withinMillis === undefined) warn(NO_WINDOW_WARNING);
     await follower.run().finally(() => pruning);
   };
@@ -172,10 +170,10 @@ export async function followBackups(job: FollowJob): Promise<void> {
 }
 
 /** Returns a function that reports a warning, unless the same one was reported recently. */
-function warnerWithoutRepeats(job: FollowJob): (warning: string | undefined) => void {
+function warnerWithoutRepeats(job: FollowJob): (warning: string) => void {
   let recent: string[] = [];
   return (warning) => {
-    if (warning === undefined || recent.includes(warning)) return;
+    if (recent.includes(warning)) return;
     recent = [warning, ...recent].slice(0, REMEMBERED_WARNINGS);
     job.onEvent({ kind: 'problem', problem: `Warning: ${warning}` });
   };

@@ -2,12 +2,14 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
+import type { HttpServer } from '../../../client/http-request.js';
 import type { FollowStatus } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { BackupStore } from '../../stores/store.js';
 import { OutcomeRecorder } from '../metrics/outcome-recorder.js';
 import type { FollowerEvent } from '../segments/follower-options.js';
 import { MemberChoice } from '../segments/member-choice.js';
 import { GaveUpError } from '../segments/outage.js';
+import { CALL_MILLIS } from '../segments/users-watch.js';
 import { type DestinationOptions, openDestination } from './destination.js';
 import { type FollowJob, followBackups } from './follow-backups.js';
 
@@ -16,6 +18,7 @@ export { type FollowerEvent, GaveUpError };
 /** Connections to a cluster, which are closed together. */
 interface Connections {
   readonly endpoints: readonly string[];
+  readonly tls: HttpServer['tls'];
   client(endpoints?: readonly string[]): Promise<Client>;
   /** Returns the limits of a short call. */
   deadline(): CallOptions;
@@ -50,6 +53,7 @@ export async function followCluster(cluster: Connections, request: FollowRequest
       ...request,
       ...destination,
       ...member,
+      readMetrics: () => metricsOf({ ...request, tls: cluster.tls, endpoint: member.endpoint() }),
       clock: nodeClock,
       metrics,
       callOptions: () => cluster.deadline(),
@@ -73,8 +77,10 @@ export async function followCluster(cluster: Connections, request: FollowRequest
 async function followerClient(
   cluster: Connections,
   onWarning: (warning: string) => void,
-): Promise<{ readonly client: Client; readonly chooseMember?: () => Promise<void> }> {
-  if (cluster.endpoints.length < 2) return { client: await cluster.client() };
+): Promise<{ readonly client: Client; endpoint(): string; chooseMember?(): Promise<void> }> {
+  let [endpoint = ''] = cluster.endpoints;
+  if (cluster.endpoints.length < 2)
+    return { client: await cluster.client(), endpoint: () => endpoint };
   const choice = new MemberChoice(onWarning);
   const choose = async (): Promise<string> => {
     const own = cluster.another();
@@ -92,8 +98,19 @@ async function followerClient(
       })
       .finally(() => own.close());
   };
-  const client = await cluster.client([await choose()]);
-  return { client, chooseMember: async () => client.setEndpoints([await choose()]) };
+  endpoint = await choose();
+  const client = await cluster.client([endpoint]);
+  const chooseMember = async (): Promise<void> => {
+    endpoint = await choose();
+    client.setEndpoints([endpoint]);
+  };
+  return { client, chooseMember, endpoint: () => endpoint };
+}
+
+/** Returns an empty text if the metrics cannot be read. `users-watch.ts` reports what that means. */
+async function metricsOf({ endpoint, tls, environment }: HttpServer): Promise<string> {
+  const { readMetrics } = await import('../../../client/server-metrics.js');
+  return readMetrics({ endpoint, tls, environment, path: '/metrics' }, CALL_MILLIS).catch(() => '');
 }
 
 /**

@@ -2,15 +2,13 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { BUILD_COMMIT, PACKAGE_VERSION } from '../../../base/version.js';
 import { FileGrowth } from '../../../storage/file-growth.js';
-import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
 import { membersDigest, storedMembers } from '../../files/snapshot-restore/stored-members.js';
 import { SnapshotFile } from '../../files/snapshots/snapshot-save.js';
 import { claimName } from '../../stores/claims.js';
-import type { BackupStore } from '../../stores/store.js';
 import { laterNames } from '../backup-order.js';
 import { writeManifest } from '../catalog.js';
 import { OwnKeys } from '../encryption/key-ids.js';
-import type { Protection } from '../encryption/plain-backups.js';
+import { type Protection, requireEncryption } from '../encryption/plain-backups.js';
 import { keyKindOf, type Manifest } from '../manifest.js';
 import type { Chain } from '../segments/chain.js';
 import { placedManifest } from '../timelines/continuity.js';
@@ -42,23 +40,6 @@ export interface RunBackupOptions extends StoreSnapshotOptions, Protection {
     | undefined;
   /** Where the uncompressed, unencrypted snapshot is kept until the backup is complete. */
   readonly temporaryPath: string;
-  /** Called with the text of {@link encryptionWarning}, if there is one. */
-  readonly onWarning?: ((warning: string) => void) | undefined;
-}
-
-/**
- * Returns a warning if an unencrypted backup is about to join encrypted ones, which usually means
- * that a flag was lost.
- * @throws StoreError
- */
-export async function encryptionWarning(
-  store: BackupStore,
-  keys: EncryptionKeys | undefined,
-): Promise<string | undefined> {
-  if (keys !== undefined) return undefined;
-  const encrypted = (await store.list()).findLast(({ name }) => name.endsWith('.age'));
-  if (encrypted === undefined) return undefined;
-  return `this backup is not encrypted, but others in the same place are, such as ${store.locate(encrypted.name)}`;
 }
 
 /**
@@ -66,15 +47,14 @@ export async function encryptionWarning(
  * published.
  * @throws SnapshotSaveError if the snapshot is incomplete or cannot be stored
  * @throws RpcError if the member fails
- * @throws StoreError
+ * @throws StoreError, MissingEncryptionError
  * @throws what snapshotFacts throws if the member's database is damaged
  */
 export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   const { fs, clock, source, store, temporaryPath, signal, imported, earlier = [] } = options;
-  const warning = options.onWarning && (await encryptionWarning(store, options.keys));
-  if (warning !== undefined) options.onWarning?.(warning);
-  const keyIds = await new OwnKeys(store, options.keys).ids(earlier.map((each) => each.manifest));
   const files = await store.list();
+  requireEncryption(options, files, clock);
+  const keyIds = await new OwnKeys(store, options.keys).ids(earlier.map((each) => each.manifest));
   // Both clocks are read together, because the start plus the duration must give the end.
   const [startedWallMillis, startedMillis] = [
     imported?.millis ?? clock.wallMillis(),

@@ -51,6 +51,7 @@ import {
 } from './check-files.js';
 import { asProblem, type Problem, stateOf } from './check-problem.js';
 import type { StartMember } from './drill.js';
+import { latestUsersShortfalls } from './known-users.js';
 import {
   requireLatest,
   storedChains,
@@ -217,7 +218,7 @@ export async function* checkBackups(
 /** Yields what a restore would miss, although the chosen backups may be sound. */
 function* uncheckedParts(
   targets: readonly BackupTarget[],
-  { all, state = {} }: CheckOptions,
+  { all, state = {}, startMember }: CheckOptions,
 ): Generator<Shortfall> {
   const { inventory, isNamed, manifest } = targets.at(-1) ?? {};
   if (inventory === undefined || manifest === undefined || manifest instanceof Error) return;
@@ -230,8 +231,9 @@ function* uncheckedParts(
       text: `${manifest.name} lacks files of ${node} that could not be read`,
     };
   }
-  if (isNamed || all || !isLatest(state)) return;
-  const text = clustersWarning(inventory.chains);
+  if (isNamed || !isLatest(state)) return;
+  if (startMember) yield* latestUsersShortfalls(inventory.timelines.at(-1)?.chains ?? []);
+  const text = all ? undefined : clustersWarning(inventory.chains);
   if (text !== undefined) yield { kind: 'unchecked', text, hint: '--all checks all of them' };
 }
 

@@ -84,10 +84,13 @@ export function sameStateFlags({
   revision,
   timeline,
   stored,
+  usersShortfalls,
 }: RecoveredSnapshot): string | undefined {
-  if (!isChosen || revision === undefined) return undefined;
+  const consent = usersShortfalls.length > 0 ? '--allow-incomplete' : undefined;
+  if (!isChosen || revision === undefined) return consent;
   const hasSeveral = (stored?.inventory.timelines.length ?? 0) > 1;
-  return revisionFlags({ timeline: hasSeveral ? timeline : undefined }, revision);
+  const flags = revisionFlags({ timeline: hasSeveral ? timeline : undefined }, revision);
+  return consent === undefined ? flags : `${flags} ${consent}`;
 }
 
 /**

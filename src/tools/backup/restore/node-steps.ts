@@ -156,5 +156,6 @@ function sameStateCommand({ backup, location, isChosenByTime, keyFlags }: Finish
   if (revision === undefined || untilMillis !== undefined) state = [named];
   if (isChosenByTime && untilMillis !== undefined)
     state = [location, `--timeline=${timeline}`, `--time=${isoText(untilMillis)}`];
-  return `etcdkit backup restore ${[...state, ...keyFlags].map(shellWord).join(' ')}`;
+  const consent = backup.usersShortfalls.length > 0 ? ['--allow-incomplete'] : [];
+  return `etcdkit backup restore ${[...state, ...consent, ...keyFlags].map(shellWord).join(' ')}`;
 }

@@ -6,7 +6,7 @@ import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { removeIfPresent } from '../../../base/platform/files/whole-file.js';
 import { isLatest, type RecoveryTarget, type RestoreWords } from '../../../base/recovery-target.js';
-import { requireNoShortfall } from '../../../base/shortfall.js';
+import { requireNoShortfall, type Shortfall } from '../../../base/shortfall.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { BackupDamage } from '../../archives/damage.js';
 import { BackupKeyError, type DecryptionKeys } from '../../encryption/encryption-keys.js';
@@ -34,10 +34,10 @@ import { numberedTimeline, type StoreTimeline, timelinesOf, timelineWith } from 
 import { gardenerFile, unreadDeltas } from '../unpacking/gardener-files.js';
 import { unpackBackup } from '../unpacking/unpack.js';
 import { isDataDirectory, snapshotDataDirectory } from './data-directory-snapshot.js';
+import { usersShortfalls } from './known-users.js';
 import {
   choiceWarnings,
   hasOtherMembers,
-  hasOtherUsers,
   requireOneCluster,
   wantsEndOfStore,
   withAdvice,
@@ -71,8 +71,8 @@ export interface RecoveredSnapshot {
   readonly knownRevision: number;
   /** Whether the backup was chosen from a directory or bucket, and not named by the user. */
   readonly isChosen: boolean;
-  /** Whether the cluster may have had other users or roles at that revision than the snapshot. */
-  readonly hasOtherUsers: boolean;
+  /** Not empty if the cluster may have had other users or roles at that revision than the snapshot. */
+  readonly usersShortfalls: readonly Shortfall[];
   /** Whether the cluster may have had other members at that revision than the snapshot. */
   readonly hasOtherMembers: boolean;
   /** Leads to the included files. Undefined without a manifest. */
@@ -215,7 +215,9 @@ async function recoverFromChains(
       untilMillis: named ? completeMillis(manifest) : state.timeMillis,
     },
     isChosen: !isNamed,
-    hasOtherUsers: named === undefined && hasOtherUsers(history, chosen, revision),
+    usersShortfalls: named
+      ? []
+      : usersShortfalls(history, chosen, revision, state.revision !== undefined),
     hasOtherMembers: named === undefined && hasOtherMembers(history, chosen, revision),
   };
 }
@@ -362,7 +364,7 @@ const NO_MANIFEST = {
   revision: undefined,
   knownRevision: 0,
   isChosen: false,
-  hasOtherUsers: false,
+  usersShortfalls: [],
   hasOtherMembers: false,
 };
 

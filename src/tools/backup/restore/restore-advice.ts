@@ -8,7 +8,7 @@ import { isLostFile } from '../backup-error.js';
 import { doubtText, isDoubtful } from '../doubt.js';
 import type { KeyTrial } from '../encryption/key-ids.js';
 import { clockWarning, type Inventory } from '../inventory.js';
-import { keyText, type Manifest } from '../manifest.js';
+import { keyText } from '../manifest.js';
 import { type Chain, furthestOf, revisionFlags } from '../segments/chain.js';
 import { plansFor, type RecoveryPlan } from '../segments/recovery-plan.js';
 import { coveredTimes } from '../spans.js';
@@ -74,17 +74,6 @@ function* timeWarnings({ store, inventory, chosen, revision, state }: Choice): G
   if (chains.at(-1)?.restorable === undefined && chains.at(-1) !== chosen) {
     yield `the backup ${entries.at(-1)?.name} is damaged or archived; revision ${revision} comes from ${manifest.name} instead`;
   }
-}
-
-/** Whether users or roles are known to have changed between a backup and a revision. */
-export function hasOtherUsers(history: readonly Chain[], chosen: Chain, revision: number): boolean {
-  const { manifest: own, usersChangedAt } = chosen;
-  const closest = history.findLast(({ manifest }) => manifest.revision <= revision)?.manifest;
-  const differs = (other: Manifest): boolean =>
-    other.auth_revision !== undefined &&
-    own.auth_revision !== undefined &&
-    (other.auth_revision !== own.auth_revision || other.auth_enabled !== own.auth_enabled);
-  return revision >= usersChangedAt || differs(closest ?? own);
 }
 
 /** Whether the members are known to have changed between a backup and a revision. */

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shellWord } from '../../../base/shell-word.js';
-import type { Shortfall } from '../../../base/shortfall.js';
+import { requireNoShortfall, type Shortfall } from '../../../base/shortfall.js';
 import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { type AlarmName, alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
 import { recordedMismatch } from '../../files/members/recorded-mismatch.js';
@@ -68,6 +68,8 @@ export interface RestoreOptions extends Omit<DirectoryOptions, 'path' | 'isDispo
    * of Kubernetes' data. `never` is for a user who has asked for no bump.
    */
   readonly bumps: 'always' | 'for-kubernetes' | 'as-etcd' | 'never';
+  /** Whether a state is restored although it may have had other users than its full backup. */
+  readonly allowsOtherUsers?: boolean | undefined;
   readonly decryptionKeys?: (() => Promise<DecryptionKeys>) | undefined;
   readonly onNotice: (text: string) => void;
 }
@@ -92,6 +94,8 @@ export async function restore(
   given: RestoreOptions,
 ): Promise<RestoredData> {
   const { path, backup, isDisposable } = input;
+  if (!given.allowsOtherUsers)
+    requireNoShortfall(backup?.usersShortfalls ?? [], 'nothing was restored');
   const target =
     destination.kind === 'member' ? await withRecordedMembers(input, destination) : undefined;
   const bumpRevision = await bumpOf(input, target?.member, given);
@@ -160,10 +164,7 @@ async function prepareBackup(
 ): Promise<void> {
   const notice = await fitQuota(nodeFs, backup);
   if (notice !== undefined) onNotice(notice);
-  if (!backup.hasOtherUsers) return;
-  onNotice(
-    `Warning: users, roles and passwords are restored as of ${backup.manifest?.startedAt}. They may have been different at revision ${backup.revision}, so check them.`,
-  );
+  for (const { text } of backup.usersShortfalls) onNotice(`Warning: ${text}, so check them.`);
 }
 
 async function createMember(

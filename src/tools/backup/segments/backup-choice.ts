@@ -16,8 +16,10 @@ import { doubtOf } from '../../../protocol/proto/status-errors.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { BackupDamage } from '../../archives/damage.js';
 import { BackupKeyError } from '../../encryption/encryption-keys.js';
+import { StoreError } from '../../stores/store.js';
 import { isDoubtful } from '../doubt.js';
 import { OwnKeys } from '../encryption/key-ids.js';
+import { requireEncryption } from '../encryption/plain-backups.js';
 import { type Inventory, readInventory } from '../inventory.js';
 import { keyKindOf, logPositionOf, type Manifest } from '../manifest.js';
 import { restorablePeriod } from '../metrics/backup-metrics.js';
@@ -27,13 +29,13 @@ import { type Chain, chainOf, completeMillis, furthestOf, lastMillis } from './c
 import { JUMP_MILLIS } from './chain-clock.js';
 import type { FollowerOptions } from './follower-options.js';
 import { HistoryLostError } from './history-watch.js';
-import { markFile, type Unwatched, writeMark } from './marks.js';
+import { markFile, parseMark, type Unwatched, writeMark } from './marks.js';
 import { MembersWatch } from './members-watch.js';
 import { isEmptySegment, type Position, type Segment } from './segment.js';
 import { hashRow } from './segment-content.js';
 import { KEY_SUFFIX, keyFiles } from './segment-keys.js';
 import { SegmentReader, SegmentRefusal } from './segment-store.js';
-import { UsersWatch } from './users-watch.js';
+import { type UsersVerdict, UsersWatch } from './users-watch.js';
 
 /**
  * If nobody has stored the cluster's changes for longer than this, a new full backup is made,
@@ -53,14 +55,14 @@ const MIN_OUTGROWN_BYTES = 1024 * 1024;
  */
 const MAX_AGE_MILLIS = DAY;
 /**
- * Minimum interval at which the cluster's users and members are compared with those of the backup.
- * etcd writes an entry to its Raft log for each request about users, so the comparisons must be
- * rare.
+ * Minimum interval at which the cluster's users and members are compared with those of the backup,
+ * unless changes are to be stored. etcd writes an entry to its Raft log for each request about
+ * users, so the comparisons must be rare.
  */
 const COMPARE_MILLIS = 5000;
 /**
- * The minimum interval for comparing the users of etcd 3.4, where each comparison must read all
- * users and roles.
+ * The minimum interval for comparing the users of etcd 3.4 without its metrics, where each comparison
+ * must read all users and roles.
  */
 const COSTLY_COMPARE_MILLIS = 60_000;
 /**
@@ -99,6 +101,8 @@ export interface ExtendedBackup {
   readonly sameUntil: Record<Unwatched, number>;
   /** What is known to differ from the backup. */
   readonly changed: Set<Unwatched>;
+  /** Whether the store has a mark that the users may differ from those of the backup. */
+  areUsersMarked: boolean;
 }
 
 /** Chooses the full backup to extend, and makes new ones. */
@@ -379,19 +383,75 @@ export class BackupChoice {
   }
 
   /**
-   * Compares the cluster's users or members with those of the backup. If they differ, writes a mark
-   * (`marks.ts`), so that a restore can warn that they are out of date.
+   * Call this before changes are published. It ensures that they were made under the users of the
+   * backup, or else that the store has a mark (`marks.ts`), which stops a restore of them. So the
+   * process may be killed at any point.
+   * @param revision the last one that is to be published
+   * @param received the last one that has arrived
+   * @throws StoreError
    */
+  async checkUsers(extended: ExtendedBackup, revision: number, received: number): Promise<void> {
+    if (extended.areUsersMarked || revision <= extended.sameUntil.users) return;
+    if (revision === extended.end.revision) return;
+    const verdict = await this.#compareUsers(extended, received);
+    // The last changes of a lost cluster can never be compared. If it had no users until moments
+    // before, as with most Kubernetes clusters, that must not stand in the way of its restore.
+    const hadNoUsers = (extended.manifest.auth_revision ?? 1) <= 1;
+    if (verdict === 'hidden' || (verdict === 'unreachable' && !hadNoUsers))
+      await this.#markUsers(extended);
+  }
+
+  /** Compares the cluster's users or members with those of the backup, and marks a difference. */
   async #compare(extended: ExtendedBackup, kind: Unwatched): Promise<void> {
     const { clock, store } = this.#options;
     const { manifest, end, sameUntil, changed } = extended;
     if (changed.has(kind)) return;
+    if (kind === 'users') return void (await this.#compareUsers(extended, end.revision));
     this.#comparedMillis[kind] = clock.monotonicMillis();
     const differ = await this.#watches[kind].differFrom(manifest);
     if (differ === false) sameUntil[kind] = end.revision;
     if (!differ) return;
     await writeMark(store, { backup: manifest.name, kind, revision: sameUntil[kind] });
     changed.add(kind);
+  }
+
+  /** @param received a revision that the cluster has reached before this call */
+  async #compareUsers(extended: ExtendedBackup, received: number): Promise<UsersVerdict> {
+    const { manifest, sameUntil, changed } = extended;
+    this.#comparedMillis.users = this.#options.clock.monotonicMillis();
+    const verdict = await this.#watches.users.compareWith(manifest);
+    if (verdict === 'changed') {
+      await this.#markUsers(extended);
+      changed.add('users');
+    } else if (verdict === 'same') {
+      sameUntil.users = Math.max(sameUntil.users, received);
+      if (extended.areUsersMarked) await this.#unmarkUsers(extended);
+    }
+    return verdict;
+  }
+
+  async #markUsers(extended: ExtendedBackup): Promise<void> {
+    if (extended.areUsersMarked) return;
+    const [backup, revision] = [extended.manifest.name, extended.sameUntil.users];
+    await writeMark(this.#options.store, { backup, kind: 'users', revision });
+    extended.areUsersMarked = true;
+  }
+
+  /** The marks were written while the users could not be read, and have turned out needless. */
+  async #unmarkUsers(extended: ExtendedBackup): Promise<void> {
+    const { store } = this.#options;
+    try {
+      for (const { name } of await store.list()) {
+        const mark = parseMark(name);
+        if (mark?.kind === 'users' && mark.backup === extended.manifest.name)
+          await store.remove(name);
+      }
+      extended.areUsersMarked = false;
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      // Some stores allow no removals. A new full backup ends the doubt too.
+      extended.changed.add('users');
+    }
   }
 
   /**
@@ -447,6 +507,7 @@ export class BackupChoice {
     const { clock, store } = this.#options;
     this.#searchedMillis = clock.monotonicMillis();
     const inventory = await readInventory(store, { index, nowMillis: clock.wallMillis() });
+    requireEncryption(this.#options, inventory.files, clock);
     this.#listed = inventory.entries.map(({ name }) => name);
     return inventory;
   }
@@ -517,7 +578,8 @@ export class BackupChoice {
   }
 }
 
-function extendedOf({ manifest, segments, end, untilMillis }: Chain): ExtendedBackup {
+function extendedOf(chain: Chain): ExtendedBackup {
+  const { manifest, segments, end, untilMillis } = chain;
   const last = segments.at(-1);
   return {
     manifest,
@@ -525,10 +587,11 @@ function extendedOf({ manifest, segments, end, untilMillis }: Chain): ExtendedBa
     untilMillis,
     bytes: segments.reduce((sum, { bytes }) => sum + bytes, 0),
     idleFile: last !== undefined && isEmptySegment(last) ? last.file : undefined,
-    // An earlier backup follower may not have compared the users and the members, so only the
-    // backup's own revision is certain.
-    sameUntil: { users: manifest.revision, members: manifest.revision },
+    // Stored changes have had their users compared, or have a mark. The members are compared only
+    // from time to time, so for them only the backup's own revision is certain.
+    sameUntil: { users: end.revision, members: manifest.revision },
     changed: new Set(),
+    areUsersMarked: Number.isFinite(chain.usersChangedAt),
   };
 }
 

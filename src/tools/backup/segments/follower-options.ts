@@ -6,8 +6,8 @@ import type { Period } from '../../../base/period.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
-import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
 import type { BackupStore } from '../../stores/store.js';
+import type { Protection } from '../encryption/plain-backups.js';
 import type { Archive } from '../included/archive-name.js';
 import type { Manifest } from '../manifest.js';
 import type { Segment } from './segment.js';
@@ -26,14 +26,14 @@ export type FollowerEvent =
     }
   | { readonly kind: 'problem'; readonly problem: string };
 
-export interface FollowerOptions {
+export interface FollowerOptions extends Protection {
   readonly client: Pick<Client, 'kv' | 'caller' | 'lease' | 'maintenance' | 'auth' | 'cluster'>;
   /** Called before each watch, to direct the client to one member that has a leader. */
   readonly chooseMember?: (() => Promise<void>) | undefined;
   readonly store: BackupStore;
   readonly clock: Clock;
-  /** If given, all segments are encrypted with these keys. */
-  readonly keys?: EncryptionKeys | undefined;
+  /** Returns the metrics of the member that `client` talks to; empty if they cannot be read. */
+  readonly readMetrics?: (() => Promise<string>) | undefined;
   /**
    * Makes a full backup. It must end when the signal is aborted.
    * @param leftBackup a backup whose stored changes the cluster is known not to continue

@@ -9,6 +9,7 @@ import { diagnosedMessage } from '../../../client/errors.js';
 import { RpcError } from '../../../protocol/proto/errors.js';
 import { SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
 import { StoreError } from '../../stores/store.js';
+import { MissingEncryptionError } from '../encryption/plain-backups.js';
 import { BackupChoice, type ExtendedBackup } from './backup-choice.js';
 import { ChangeQueue } from './change-queue.js';
 import { ChangeReceiver } from './change-receiver.js';
@@ -133,7 +134,7 @@ export class Follower {
    */
   #isFinal(error: unknown): boolean {
     const { signal } = this.#options;
-    if (error instanceof GaveUpError) return true;
+    if (error instanceof GaveUpError || error instanceof MissingEncryptionError) return true;
     // A store error during shutdown is final: the last changes could not be stored.
     if (error instanceof StoreError) return this.#stopping.requested.aborted || !this.#hasStored;
     if (signal.aborted) return this.#queue?.oldest !== undefined;
@@ -303,6 +304,7 @@ export class Follower {
     // The files go first, so that no stored value lacks its at-rest key.
     await this.#options.storeFiles?.(extended.manifest.name, queue.open.end.revision);
     if (sealed !== undefined) {
+      await this.#backups.checkUsers(extended, sealed.end.revision, queue.open.end.revision);
       const segment = await writer.publish(sealed, sealed.start.hash ?? receiver.startHash);
       queue.removeOldest();
       this.#hasStored = true;

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { Secret } from '../../../base/secret.js';
 import { BackupDamage } from '../../archives/damage.js';
 import { checkFileKey } from '../../encryption/encryption.js';
 import {
@@ -42,7 +43,7 @@ export class IndexCheck {
   readonly #options: IndexCheckOptions;
   readonly #reader: SegmentReader;
   readonly #problems: string[] = [];
-  #identities: Promise<readonly string[]> | undefined;
+  #identities: Promise<readonly Secret[]> | undefined;
   #written = 0;
 
   /** @param files all files of the store */
@@ -139,7 +140,7 @@ export class IndexCheck {
   }
 }
 
-async function opens(identity: string, head: Buffer): Promise<boolean> {
+async function opens(identity: Secret, head: Buffer): Promise<boolean> {
   try {
     await checkFileKey(head, { identities: [identity], passphrase: undefined });
     return true;

@@ -17,7 +17,10 @@ export type Unwatched = 'users' | 'members';
 export type Mark = { readonly backup: string } & (
   | /** Changes in this period have no exact times: the watch stalled or the clock jumped ahead. */
   ({ readonly kind: 'untimed' } & Period)
-  /** The users or the members changed while the cluster was at this revision or a later one. */
+  /**
+   * The users or the members changed while the cluster was at this revision or a later one, or the
+   * users could not be read after it.
+   */
   | { readonly kind: Unwatched; readonly revision: number }
   /** `--keep-within` asked to keep every state of a period of this length. */
   | { readonly kind: 'window'; readonly millis: number }

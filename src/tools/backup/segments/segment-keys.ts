@@ -1,10 +1,12 @@
 import { oneByOne } from '../../../base/chunks.js';
+import { Secret } from '../../../base/secret.js';
 import { BackupDamage } from '../../archives/damage.js';
 import { decrypted, encrypted } from '../../encryption/encryption.js';
 import {
   BackupKeyError,
   type DecryptionKeys,
   type EncryptionKeys,
+  recipientOf,
 } from '../../encryption/encryption-keys.js';
 import type { BackupStore, StoredFile } from '../../stores/store.js';
 import type { Manifest } from '../manifest.js';
@@ -36,18 +38,18 @@ export async function segmentEncryption(
   keys: EncryptionKeys | undefined,
 ): Promise<EncryptionKeys | undefined> {
   if (keys === undefined || !('passphrase' in keys)) return keys;
-  const { generateIdentity, identityToRecipient } = await import('age-encryption');
+  const { generateIdentity } = await import('age-encryption');
   const [known] = await storedIdentities(store, keyFiles(await store.list(), backup), {
     identities: [],
     passphrase: keys.passphrase,
   });
-  const identity = known ?? (await generateIdentity());
-  const recipient = await identityToRecipient(identity);
+  const identity = known ?? new Secret(await generateIdentity());
+  const recipient = await recipientOf(identity);
   if (known !== undefined) return { recipients: [recipient] };
   const name = `${backup}.${recipient.slice(-NAME_CHARACTERS)}${KEY_SUFFIX}`;
   const file = await store.create(name);
   try {
-    for await (const chunk of encrypted(oneByOne([Buffer.from(identity)]), keys))
+    for await (const chunk of encrypted(oneByOne([Buffer.from(identity.reveal())]), keys))
       await file.write(chunk);
     await file.publish();
   } finally {
@@ -83,15 +85,15 @@ async function storedIdentities(
   store: BackupStore,
   files: readonly StoredFile[],
   keys: DecryptionKeys,
-): Promise<readonly string[]> {
-  const identities: string[] = [];
+): Promise<readonly Secret[]> {
+  const identities: Secret[] = [];
   for (const { name } of files) {
     try {
       const chunks: Uint8Array[] = [];
       for await (const chunk of decrypted(store.read(name), keys)) {
         chunks.push(chunk);
       }
-      identities.push(Buffer.concat(chunks).toString());
+      identities.push(new Secret(Buffer.concat(chunks).toString()));
     } catch (error) {
       // This key was encrypted with another passphrase. Reading a segment that needs it will fail.
       if (!(error instanceof BackupKeyError)) throw error;

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import { mapInParallel } from '../../../base/chunks.js';
 import type { CallOptions } from '../../../client/caller.js';
-import { GrpcCode, RpcError } from '../../../protocol/proto/errors.js';
+import { GrpcCode, isEtcdError, RpcError } from '../../../protocol/proto/errors.js';
+import { SERVICES } from '../../../protocol/proto/services.js';
 import type { Manifest } from '../manifest.js';
 import type { FollowerOptions } from './follower-options.js';
 
@@ -17,11 +18,17 @@ const PARALLEL_CALLS = 8;
  */
 export const TEMPORARY_CODES: readonly number[] = [GrpcCode.Unavailable, GrpcCode.DeadlineExceeded];
 
+const AUTH_REVISION_METRIC = /^etcd_debugging_auth_revision (\S+)$/m;
+
+/** `hidden`: the cluster answers, but does not show whether all is the same. */
+export type UsersVerdict = 'same' | 'changed' | 'hidden' | 'unreachable';
+
 /**
  * Notices that the users, roles or passwords of the cluster differ from those in a full backup. A
  * watch does not report such changes, so the backup follower polls with this class, and then makes
  * a new full backup. It compares etcd's auth revision, a counter that grows with each such change.
- * etcd 3.4 does not tell that revision, so there it compares a hash of all users and roles.
+ * etcd 3.4 has that revision only in its metrics. Without those, a hash of all users and roles shows
+ * some changes, but never proves that there are none.
  */
 export class UsersWatch {
   readonly #options: FollowerOptions;
@@ -29,7 +36,9 @@ export class UsersWatch {
    * The name of this process's last full backup, and the auth revision or hash that the cluster's
    * users had just before it.
    */
-  #stored: { readonly backup: string; readonly state: string | undefined } | undefined;
+  #stored: { readonly backup: string; readonly state: string } | undefined;
+  /** The auth revision at which etcd 3.4 was last seen with authentication enabled. */
+  #enabledAt: number | undefined;
   #lastProblem: string | undefined;
   /** Whether each check has to read all users and roles. */
   isCostly = false;
@@ -38,15 +47,17 @@ export class UsersWatch {
     this.#options = options;
   }
 
-  /** Whether the cluster has other users than a backup; undefined if its users cannot be read. */
-  async differFrom({ name, auth_revision, auth_enabled }: Manifest): Promise<boolean | undefined> {
+  /** Compares the users that the cluster has now with those of a backup. */
+  async compareWith({ name, auth_revision, auth_enabled }: Manifest): Promise<UsersVerdict> {
     const state = await this.#read();
-    if (state === undefined) return undefined;
+    if (state === 'hidden' || state === 'unreachable') return state;
     // A manifest records the auth revision, but not the hash that stands in for it with etcd 3.4.
-    // With 3.4, the users are therefore compared with their hash at this process's last backup,
-    // even if the given manifest is that of another program's backup.
-    const stored = this.isCostly || this.#stored?.backup === name ? this.#stored?.state : undefined;
-    return state !== stored && state !== stateOf(auth_revision, auth_enabled);
+    // The hash is therefore compared with that at this process's last backup, even if the given
+    // manifest is that of another program's backup.
+    const isHash = this.isCostly && state !== stateOf();
+    const stored = isHash || this.#stored?.backup === name ? this.#stored?.state : undefined;
+    if (state !== stored && state !== stateOf(auth_revision, auth_enabled)) return 'changed';
+    return isHash ? 'hidden' : 'same';
   }
 
   /** Makes a full backup, and remembers which users it has. */
@@ -57,14 +68,17 @@ export class UsersWatch {
     return manifest;
   }
 
-  async #read(): Promise<string | undefined> {
+  /** Returns a text that differs if the users do, or the verdict that says why there is none. */
+  async #read(): Promise<string> {
     try {
-      return (await this.#status()) ?? (await this.#fingerprint());
+      const state = (await this.#status()) ?? (await this.#statusFromMetrics());
+      this.isCostly = state === undefined;
+      return state ?? (await this.#fingerprint());
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
-      if (TEMPORARY_CODES.includes(error.code)) return undefined;
+      if (TEMPORARY_CODES.includes(error.code)) return 'unreachable';
       this.#warn(`changes to users and roles cannot be detected: ${error.message}`);
-      return undefined;
+      return 'hidden';
     }
   }
 
@@ -72,13 +86,34 @@ export class UsersWatch {
   async #status(): Promise<string | undefined> {
     try {
       const { authRevision, enabled } = await this.#options.client.auth.status(this.#limit());
-      this.isCostly = false;
       return stateOf(Number(authRevision), enabled);
     } catch (error) {
       if (!(error instanceof RpcError) || error.code !== GrpcCode.Unimplemented) throw error;
-      this.isCostly = true;
       return undefined;
     }
+  }
+
+  /** Returns undefined without metrics, or if they are those of a proxy, which reports 0. */
+  async #statusFromMetrics(): Promise<string | undefined> {
+    const metrics = (await this.#options.readMetrics?.()) ?? '';
+    const revision = Number(AUTH_REVISION_METRIC.exec(metrics)?.[1]);
+    if (!(revision > 0)) return undefined;
+    if (revision === 1) return stateOf();
+    // Enabling authentication keeps the revision, and disabling it raises it.
+    if (revision !== this.#enabledAt && !(await this.#isEnabled())) return stateOf(revision);
+    this.#enabledAt = revision;
+    return stateOf(revision, true);
+  }
+
+  /** The answer to a login without a name tells whether authentication is enabled. */
+  async #isEnabled(): Promise<boolean> {
+    try {
+      await this.#options.client.caller.call(SERVICES.auth.authenticate, {}, this.#limit());
+    } catch (error) {
+      if (isEtcdError(error, 'AuthNotEnabled')) return false;
+      if (!isEtcdError(error, 'AuthFailed')) throw error;
+    }
+    return true;
   }
 
   async #fingerprint(): Promise<string> {
@@ -87,7 +122,7 @@ export class UsersWatch {
     const { roles } = await auth.roleList(this.#limit());
     if (users.length + roles.length === 0) return stateOf();
     this.#warn(
-      'this release of etcd does not show when a password changes or authentication is switched; the daily full backup stores that, or backup run',
+      'without its /metrics, this release of etcd does not show when a password changes or authentication is switched',
     );
     const granted = await mapInParallel(
       users,
@@ -111,7 +146,8 @@ export class UsersWatch {
   #warn(problem: string): void {
     if (problem === this.#lastProblem) return;
     this.#lastProblem = problem;
-    this.#options.onEvent({ kind: 'problem', problem: `Warning: ${problem}` });
+    const effect = 'a restore of changes after a full backup needs --allow-incomplete';
+    this.#options.onEvent({ kind: 'problem', problem: `Warning: ${problem}; ${effect}` });
   }
 }
 

@@ -176,7 +176,8 @@ export class StoredState implements ClusterState {
 
 /** Between its full backups, a store has only keys and their leases. */
 function backupCaveat({ backup, fullBackup }: Source, part: Part): string | undefined {
-  const { revision = 0, hasOtherMembers, hasOtherUsers } = backup ?? {};
+  const { revision = 0, hasOtherMembers, usersShortfalls = [] } = backup ?? {};
+  const hasOtherUsers = usersShortfalls.length > 0;
   if (fullBackup === undefined || part === 'keys') return undefined;
   const isOtherState = revision !== fullBackup.revision;
   if (part === 'leases')

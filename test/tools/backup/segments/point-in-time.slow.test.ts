@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { Secret } from '../../../../src/base/secret.js';
 import { Client } from '../../../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
 import { BackupKeyError } from '../../../../src/tools/encryption/encryption-keys.js';
@@ -91,7 +92,7 @@ it('restores a time right after a backup whose temporary file took long to creat
 });
 
 it('encrypts all segments with the passphrase of the full backup', async () => {
-  const passphrase = 'correct horse';
+  const passphrase = new Secret('correct horse');
   const cluster = new FollowedCluster(client, {
     encryption: { passphrase, workFactor: 4 },
     decryption: { identities: [], passphrase },
@@ -110,7 +111,7 @@ it('encrypts all segments with the passphrase of the full backup', async () => {
   expect(plan.segments).toHaveLength(2);
   const { hash } = await fileHashKv(cluster.fs, await cluster.rebuild(plan), 0);
   expect(hash).toBe((await client.maintenance.hashKv(0)).hash);
-  const stranger = cluster.rebuild(plan, { identities: [], passphrase: 'wrong' });
+  const stranger = cluster.rebuild(plan, { identities: [], passphrase: new Secret('wrong') });
   await expect(stranger).rejects.toThrow(BackupKeyError);
 });
 
@@ -120,9 +121,9 @@ it.each(['a passphrase', 'a recipient'])(
     const identity = await generateIdentity();
     const encryption =
       kind === 'a passphrase'
-        ? { passphrase: 'phrase', workFactor: 4 }
+        ? { passphrase: new Secret('phrase'), workFactor: 4 }
         : { recipients: [await identityToRecipient(identity)] };
-    const decryption = { identities: [identity], passphrase: 'phrase' };
+    const decryption = { identities: [new Secret(identity)], passphrase: new Secret('phrase') };
     const cluster = new FollowedCluster(client, { encryption, decryption });
     // Both servers have the same cluster id, and the second has passed the revision of the first.
     for (const [value, earlier] of [

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { identityToRecipient } from 'age-encryption';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DAY, HOUR, MINUTE } from '../../../../src/base/period.js';
+import { Secret } from '../../../../src/base/secret.js';
 import { Client } from '../../../../src/client/client.js';
 import AuthDisable from '../../../../src/commands/auth/disable.js';
 import BackupList from '../../../../src/commands/backup/list.js';
@@ -177,7 +178,7 @@ it('without the key of the changes no window is met, and a follower makes a new 
   const key = `--passphrase-file=${store}.phrase`;
   const verify = async () =>
     (await runCommand(BackupVerify, [store, key, '--window=1min', '--max-age=90s'])).stdout;
-  const running = await follow({ keys: { passphrase: 'phrase', workFactor: 4 } });
+  const running = await follow({ keys: { passphrase: new Secret('phrase'), workFactor: 4 } });
   await followers.wait(2 * MINUTE);
   expect([await verify(), followers.problems]).toEqual([
     expect.stringContaining('window: met'),
@@ -334,18 +335,14 @@ it('an archived or locked backup in a bucket costs only itself', async () => {
   expect(bucket.requests.length - before).toBe(2);
 });
 
-it('makeBackup warns of a passphrase that is not set, but not of one that is not wanted', async () => {
+it('makeBackup refuses a passphrase that is not set, but needs none that is not wanted', async () => {
   const { store, endpoint } = await scene();
-  const notices: string[] = [];
-  for (const options of [{}, { passphrase: undefined }, { recipients: undefined }]) {
-    await makeBackup({ endpoints: [endpoint] }, store, {
-      ...options,
-      onNotice: (text) => notices.push(text),
-    });
+  const cluster = { endpoints: [endpoint] };
+  await makeBackup(cluster, store, {});
+  for (const name of ['passphrase', 'recipients']) {
+    const refused = makeBackup(cluster, store, { [name]: undefined });
+    await expect(refused).rejects.toThrow(`${name} has no value`);
   }
-  expect(notices).toEqual(
-    ['passphrase', 'recipients'].map((name) => expect.stringContaining(`${name} has no value`)),
-  );
 });
 
 it.each(['49d086c7', 'ff49025a.backups', 'c77abb3e', 'd5539fe8', 'e78380e0'])(
@@ -374,11 +371,11 @@ it.each(['49d086c7', 'ff49025a.backups', 'c77abb3e', 'd5539fe8', 'e78380e0'])(
     await followers.stored(revision);
     const [old] = (await inventory()).chains;
     expect(old?.end.revision).toBe(revision);
-    for (const wanted of [toRevision, revision]) {
-      expect(
-        (await restore(join(store, old?.manifest.file.name ?? ''), `--rev=${wanted}`)).revision,
-      ).toBe(wanted);
-    }
+    const file = join(store, old?.manifest.file.name ?? '');
+    expect((await restore(file, `--rev=${toRevision}`)).revision).toBe(toRevision);
+    // Authentication was disabled after this backup.
+    const latest = await restore(file, `--rev=${revision}`, '--allow-incomplete');
+    expect(latest.revision).toBe(revision);
     for (let day = 0; day < 3; day++) await followers.wait(DAY + HOUR);
     expect((await runCommand(BackupPrune, [store, '--keep-within=1d'])).stdout).toMatch(
       new RegExp(`^${old?.manifest.name} (removed|stays without its changes)`),
@@ -410,7 +407,7 @@ it.each(
     keys:
       kind === 'recipient'
         ? { recipients: [await identityToRecipient(secret)] }
-        : { passphrase: secret, workFactor: 4 },
+        : { passphrase: new Secret(secret), workFactor: 4 },
   });
   await until('it follows', () => running.revision > 0);
   // Only a passphrase proves that an earlier release's backup is for the follower's key.

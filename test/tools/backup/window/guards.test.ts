@@ -1,5 +1,6 @@
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { Secret } from '../../../../src/base/secret.js';
 import { startEtcd } from '../../../../src/testing.js';
 import { readInventory } from '../../../../src/tools/backup/inventory.js';
 import { applyRetention } from '../../../../src/tools/backup/making/make-backup.js';
@@ -31,10 +32,10 @@ describe('changes whose key is lost', () => {
     const store = await MemoryStore.with(base);
     await follower(
       store,
-      await segmentEncryption(store, nameOf(0), { passphrase: 'a', workFactor: 4 }),
+      await segmentEncryption(store, nameOf(0), { passphrase: new Secret('a'), workFactor: 4 }),
     )(2);
     const verify = (passphrase: string) =>
-      verifyChanges(store, base.manifest, { identities: [], passphrase });
+      verifyChanges(store, base.manifest, { identities: [], passphrase: new Secret(passphrase) });
     const file = await named(store, /key/);
     const key = await readStored(store, file);
     await store.remove(file);
@@ -144,7 +145,7 @@ describe("a follower's window", () => {
     const followers = new Followers(location);
     const running = await followers.start(etcd.endpoint, {
       retention: { rules: [], withinMillis: 14 * DAY },
-      keys: { passphrase: 'a', workFactor: 4 },
+      keys: { passphrase: new Secret('a'), workFactor: 4 },
     });
     for (const days of [0, 2]) await followers.wait(days * DAY);
     await running.stop();

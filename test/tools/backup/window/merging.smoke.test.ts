@@ -1,5 +1,6 @@
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, it } from 'vitest';
+import { Secret } from '../../../../src/base/secret.js';
 import { mainRevisionOf } from '../../../../src/storage/mvcc/revision-key.js';
 import { readInventory } from '../../../../src/tools/backup/inventory.js';
 import type { Chain } from '../../../../src/tools/backup/segments/chain.js';
@@ -51,7 +52,7 @@ it('merges with only a public key, and reads nothing', async () => {
   expect(store.requests.filter((request) => request.startsWith('read'))).toEqual([]);
   const chain = await chainIn(store);
   expect(ranges(chain)).toEqual(['1-16', '17-17']);
-  await expectRows(store, chain, 17, { identities: [identity], passphrase: undefined });
+  await expectRows(store, chain, 17, { identities: [new Secret(identity)], passphrase: undefined });
 });
 
 it('merges at most 8 MiB', async () => {

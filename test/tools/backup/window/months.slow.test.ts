@@ -7,6 +7,7 @@ import { DAY, HOUR, MINUTE } from '../../../../src/base/period.js';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import type { Random } from '../../../../src/base/platform/random/random.js';
 import type { RecoveryTarget } from '../../../../src/base/recovery-target.js';
+import { Secret } from '../../../../src/base/secret.js';
 import { Client } from '../../../../src/client/client.js';
 import BackupList from '../../../../src/commands/backup/list.js';
 import BackupPrune from '../../../../src/commands/backup/prune.js';
@@ -137,7 +138,8 @@ class Life {
   }
 
   async #begin(isEncrypted: boolean): Promise<void> {
-    this.#job = { retention: parseRetention('1w:4', `${WINDOW_DAYS}d`) };
+    // Others may add encrypted backups before the follower has a key.
+    this.#job = { retention: parseRetention('1w:4', `${WINDOW_DAYS}d`), withoutEncryption: true };
     if (isEncrypted) await this.#useNewKey();
     this.#simulateArchive();
     // Members that are restored with one token have the same cluster id, so the first one is restored too.
@@ -548,14 +550,16 @@ class Life {
     }
   }
 
-  /** Restores a state and reads its rows. It has no users if the restore warns of them. */
+  /** Restores a state and reads its rows. It has no users if the restore stops for them. */
   async #read(location: string, state: RecoveryTarget, ids = [...this.#identities.keys()]) {
     const directory = await mkdtemp(join(this.#root, 'state'));
     const access = {
-      identities: ids.flatMap((id) => this.#identities.get(id) ?? []),
+      identities: ids
+        .flatMap((id) => this.#identities.get(id) ?? [])
+        .map((each) => new Secret(each)),
       passphrase: undefined,
     };
-    const { path, hasOtherUsers } = await recoverSnapshot({
+    const { path, usersShortfalls } = await recoverSnapshot({
       location,
       state,
       directory,
@@ -573,7 +577,10 @@ class Life {
       users.push(...rows.map(([name]) => String(name)));
     }
     await database.close();
-    return { keys: Object.fromEntries(keys), users: hasOtherUsers ? undefined : users };
+    return {
+      keys: Object.fromEntries(keys),
+      users: usersShortfalls.length > 0 ? undefined : users,
+    };
   }
 
   async #startRealEtcd(): Promise<void> {

@@ -78,7 +78,9 @@ describeReleases('a cluster that is restored from stored changes', ALL_RELEASES,
     await client.auth.userDelete('first');
     for (const value of ['2', '3']) await client.put('key', value);
     await followers.wait(2 * MINUTE);
-    expect((await restore(store, '--rev=2')).stderr).toContain('users, roles and passwords');
+    expect((await restore(store, '--rev=2', '--allow-incomplete')).stderr).toContain(
+      'users, roles and passwords',
+    );
     expect(await backups()).toHaveLength(2);
     await client.auth.userChangePassword('stays', 'new');
     await followers.wait(2 * MINUTE);

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { EMPTY_BYTES } from '../../../../src/base/bytes.js';
+import { Secret } from '../../../../src/base/secret.js';
 import { toYaml } from '../../../../src/base/yaml.js';
 import { decodeValue } from '../../../../src/tools/decoding/decode-value.js';
 import { ProviderKeys } from '../../../../src/tools/decoding/decryption-keys.js';
@@ -93,7 +94,9 @@ describe('an edit', () => {
 
   it('of an encrypted Secret is encrypted, and needs the key and --show-secrets', () => {
     const value = encrypted(stored('Secret', 'a/b', { data: { word: btoa('old') } }));
-    const decryption = new ProviderKeys([{ provider: 'aescbc', name: 'one', secret: SECRET }]);
+    const decryption = new ProviderKeys([
+      { provider: 'aescbc', name: 'one', secret: new Secret(SECRET) },
+    ]);
     expect(() => editableValue(KEY, value, { ...OPEN, isRaw: true })).toThrow(
       'it needs the aescbc',
     );
