@@ -105,7 +105,10 @@ it.each(scaledSeeds(30))(
       const report =
         stderr.replace(/^.*\b(info|warn)\b.*\n/gm, '') + (VERDICTS.includes(line) ? stdout : '');
       expect.soft(report, line).not.toMatch(/[^\P{Cc}\n\t]/u);
-      const others = report.replaceAll(`${names.OUT}.restore`, tmpdir()).replaceAll(home, 'HOME');
+      const others = report
+        .replaceAll(`${names.OUT}.restore`, tmpdir())
+        .replaceAll(join(home, '.etcdkit-restore-'), tmpdir())
+        .replaceAll(home, 'HOME');
       expect.soft(others, line).not.toContain(tmpdir());
       await rm(names.OUT, { recursive: true, force: true });
     }

@@ -1,5 +1,5 @@
-import type { Stats } from 'node:fs';
-import { lstat, lutimes, readdir, rename, rm, statfs } from 'node:fs/promises';
+import { renameSync, type Stats } from 'node:fs';
+import { lstat, lutimes, readdir, rm, statfs } from 'node:fs/promises';
 import { isErrno, isSystemError } from '../errno.js';
 import type { Flock, FlockMode, FlockRefusal } from '../locks/flock.js';
 import { clearInterval, dateNow, setInterval } from '../time/real-timers.js';
@@ -30,11 +30,12 @@ export async function hold(path: string): Promise<Hold> {
   const release = typeof lock === 'string' ? () => {} : lock.release;
   // The name promises the lock only once that is taken, or another process might look too early.
   const held = typeof lock === 'string' ? path : heldPath(path);
-  if (held !== path) {
-    await rename(path, held).catch((error: unknown) => {
-      release();
-      throw error;
-    });
+  try {
+    // Synchronously, so that the handler of a signal always knows the name that it must remove.
+    if (held !== path) renameSync(path, held);
+  } catch (error) {
+    release();
+    throw error;
   }
   const timer = setInterval(() => {
     const now = new Date(dateNow());

@@ -64,9 +64,14 @@ export async function temporaryDirectory(
     keep();
     return true;
   };
-  await mkdir(root, PRIVATE).catch(explainingFullDisk(root));
+  const cancelRemoval = removeAtExit(root);
+  await mkdir(root, PRIVATE).catch((error: unknown) => {
+    cancelRemoval();
+    explainingFullDisk(root)(error);
+  });
+  stops.push(cancelRemoval);
   try {
-    const held = await hold(root).finally(removeAtExit(root));
+    const held = await hold(root);
     root = held.path;
     stops.push(held.release, removeAtExit(root, isKeptAtExit), startWatchdog(root));
     if (leavesRoom) stops.push(guardDirectory(root));
