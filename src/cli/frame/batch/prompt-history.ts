@@ -3,12 +3,13 @@
  * file between sessions. Lines that may contain a password are neither recalled nor saved.
  */
 
-import { appendFile, readFile } from 'node:fs/promises';
+import { appendFile, chmod, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isErrno } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import { userDirectory } from '../../../base/platform/files/user-files.js';
+import { isAllowed, unlessMissing } from '../../../base/platform/files/places.js';
+import { accessOfOthers, userDirectory } from '../../../base/platform/files/user-files.js';
 import { replaceFile } from '../../../base/platform/files/whole-file.js';
 import { hasUrlSecret } from '../../../base/url-secrets.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -82,6 +83,10 @@ export class PromptHistory {
     if (!isCommand || this.#hasFailed) return;
     try {
       await nodeFs.makeDirectory(dirname(this.#path), { recursive: true, mode: 0o700 });
+      const old = await stat(this.#path).catch(unlessMissing);
+      // Not for a device: users link the file to /dev/null.
+      if (old?.isFile() && accessOfOthers(old.mode).reads)
+        await isAllowed(chmod(this.#path, 0o600));
       await appendFile(this.#path, `${line}\n`, { mode: 0o600 });
     } catch (error) {
       this.#giveUp(error);
