@@ -80,7 +80,7 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
         await replace(stored, value, target);
         keepsDraft = target.isDryRun && value !== undefined;
       } finally {
-        if (keepsDraft && (await draft.hasTypedText())) {
+        if (keepsDraft && draft.keepIfChanged()) {
           this.terminal.error(`Your text is kept in ${draft.path}\n`);
         } else {
           await draft.remove();

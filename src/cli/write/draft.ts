@@ -71,7 +71,7 @@ export class Draft {
   }
 
   /** Leaves the file to the user if they have changed the text. Returns whether that is so. */
-  async hasTypedText(): Promise<boolean> {
+  keepIfChanged(): boolean {
     if (!this.isChanged()) return false;
     this.#directory.keep();
     return true;
