@@ -1,4 +1,4 @@
-import type { Flags, SecretValue } from '../base/flags/declaration.js';
+import type { Flags, SecretText } from '../base/flags/declaration.js';
 import { splitLogin } from '../base/flags/secret-flags.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
@@ -73,7 +73,7 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     const atEnd = { terminal, format, flags: { ...flags, rev: asked.end.revision ?? 0 } };
     const { request, wanted } = await stateRequest(names, atEnd, reading);
     // In `wal grep`, the same flag selects. With a password, it is clearly meant as a login.
-    const login = splitLogin(this.parsedArguments.flags.user as SecretValue);
+    const login = splitLogin(this.parsedArguments.flags.user as SecretText);
     const namesUser = login.user !== '' && login.password === undefined;
     if (
       namesUser &&

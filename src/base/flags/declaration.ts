@@ -15,7 +15,7 @@ export interface FlagKindValues {
 }
 
 /** The value of a flag that declares `secret`. It is empty if the flag is not set. */
-export type SecretValue = Secret | '';
+export type SecretText = Secret | '';
 
 /** A type of values with its own syntax and error texts, such as a list of URLs. */
 export interface ValueType<Kind extends FlagKind = FlagKind> {
@@ -104,7 +104,7 @@ export type NoFlags = Record<string, never>;
 /** The values of a set of flags after parsing. */
 export type FlagValues<Declared extends Flags> = {
   readonly [Name in keyof Declared]: Declared[Name] extends SecretFlag
-    ? SecretValue
+    ? SecretText
     : FlagKindValues[Declared[Name]['kind']];
 };
 

@@ -1,6 +1,6 @@
 import { declaredName, type Flag, type Flags, type FlagValues } from './declaration.js';
 import { parseFlagValue } from './flag-values.js';
-import { isSameValue, secretValue } from './secret-flags.js';
+import { isSameValue, secretText } from './secret-flags.js';
 
 /** A flag as the user has named it. */
 export interface NamedFlag {
@@ -43,7 +43,7 @@ export function assignFlag(
 ): void {
   const earlier = values[name];
   if (flag.secret !== undefined) {
-    values[name] = secretValue(text);
+    values[name] = secretText(text);
   } else if (flag.valueType === undefined || flag.valueType.repeats) {
     const value = (flag.valueType?.read ?? parseFlagValue[flag.kind])(text);
     const append = Array.isArray(value) && Array.isArray(earlier) && given.has(name);

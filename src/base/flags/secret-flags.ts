@@ -5,7 +5,7 @@
 
 import { MASK, Secret } from '../secret.js';
 import { withoutUrlSecrets } from '../url-secrets.js';
-import { declaredName, type Flag, type Flags, type SecretValue } from './declaration.js';
+import { declaredName, type Flag, type Flags, type SecretText } from './declaration.js';
 
 /** Returns the value of a flag as it may be logged: `***`, `NAME:***` or a URL without its login. */
 export function maskedValue({ secret }: Pick<Flag, 'secret'>, value: unknown): string {
@@ -31,7 +31,7 @@ export function maskedVariable(name: string, value: string): string {
 }
 
 /** Returns the text of a secret flag, for the request that sends it. */
-export function revealValue(value: SecretValue): string {
+export function revealText(value: SecretText): string {
   return value === '' ? '' : value.reveal();
 }
 
@@ -44,17 +44,17 @@ function plainText(value: unknown): string {
  * password is given separately. The password is undefined if there is none, and empty after `NAME:`.
  */
 export function splitLogin(
-  login: SecretValue,
-  separate: SecretValue = '',
-): { readonly user: string; readonly password: SecretValue | undefined } {
+  login: SecretText,
+  separate: SecretText = '',
+): { readonly user: string; readonly password: SecretText | undefined } {
   const text = plainText(login);
   if (separate !== '') return { user: text, password: separate };
   const colon = text.indexOf(':');
   if (colon < 0) return { user: text, password: undefined };
-  return { user: text.slice(0, colon), password: secretValue(text.slice(colon + 1)) };
+  return { user: text.slice(0, colon), password: secretText(text.slice(colon + 1)) };
 }
 
-export function secretValue(text: string): SecretValue {
+export function secretText(text: string): SecretText {
   return text === '' ? '' : new Secret(text);
 }
 

@@ -1,10 +1,10 @@
 import {
   boolFlag,
   type FlagValues,
-  type SecretValue,
+  type SecretText,
   secretFlag,
 } from '../../base/flags/declaration.js';
-import { revealValue, secretValue } from '../../base/flags/secret-flags.js';
+import { revealText, secretText } from '../../base/flags/secret-flags.js';
 import { newPassword } from '../../cli/etcdctl/auth/new-password.js';
 import { badArguments } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
@@ -22,7 +22,7 @@ const FLAGS = {
   'no-password': boolFlag('the user has no password and authenticates with a client certificate'),
 };
 
-type NewUser = Pick<AuthUserAddRequest, 'name' | 'options'> & { readonly password: SecretValue };
+type NewUser = Pick<AuthUserAddRequest, 'name' | 'options'> & { readonly password: SecretText };
 
 /**
  * `user add` (etcd: etcdctl/ctlv3/command/user_command.go). As in etcdctl, `--command-timeout` does
@@ -50,7 +50,7 @@ export default class UserAdd extends ClientCommand<typeof FLAGS> {
     );
     const user = await this.#newUser(argument, flags);
     await this.withClient('none', async ({ client, printer }) => {
-      const request = { ...user, password: revealValue(user.password) };
+      const request = { ...user, password: revealText(user.password) };
       this.terminal.out(printer.userAdd(user.name, await client.auth.userAdd(request)));
     });
   }
@@ -67,7 +67,7 @@ export default class UserAdd extends ClientCommand<typeof FLAGS> {
     const colon = argument.indexOf(':');
     if (colon === 0) throw badArguments('empty user name is not allowed');
     if (colon > 0) {
-      const password = secretValue(argument.slice(colon + 1));
+      const password = secretText(argument.slice(colon + 1));
       return { name: argument.slice(0, colon), password, options };
     }
     const password = await newPassword(this.terminal, argument, flags.interactive);

@@ -1,5 +1,5 @@
 import { boolFlag } from '../../base/flags/declaration.js';
-import { revealValue } from '../../base/flags/secret-flags.js';
+import { revealText } from '../../base/flags/secret-flags.js';
 import { newPassword } from '../../cli/etcdctl/auth/new-password.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -36,7 +36,7 @@ export default class UserPasswd extends ClientCommand<typeof FLAGS> {
     );
     const password = await newPassword(this.terminal, name, flags.interactive);
     await this.withClient('none', async ({ client, printer }) => {
-      const response = await client.auth.userChangePassword(name, revealValue(password));
+      const response = await client.auth.userChangePassword(name, revealText(password));
       this.terminal.out(printer.userChangePassword(response));
     });
   }

@@ -2,7 +2,7 @@ import { decodeText } from '../../base/decode-text.js';
 import { errorMessage, isError } from '../../base/errors.js';
 import type { Flag } from '../../base/flags/declaration.js';
 import { NANOS_PER_MILLI, parseFlagValue } from '../../base/flags/flag-values.js';
-import { maskedValue, secretValue } from '../../base/flags/secret-flags.js';
+import { maskedValue, secretText } from '../../base/flags/secret-flags.js';
 import { parseGoDuration } from '../../base/go-format.js';
 import { decodeError, isNull, jsonType } from './config-file-error.js';
 import { type FileKey, fileKeys, findSettings, warnIgnored } from './config-file-keys.js';
@@ -105,7 +105,7 @@ function readValue(key: FileKey, value: YamlValue): unknown {
       }
       return value.value;
     case 'string':
-      if (flag.secret !== undefined) return secretValue(text(key, value));
+      if (flag.secret !== undefined) return secretText(text(key, value));
       if (valueType === URLS) return urls(key, text(key, value));
       // As in etcd, the cluster state is checked later, with another error text.
       return name === 'initial-cluster-state' ? text(key, value) : read(text(key, value));

@@ -1,7 +1,7 @@
 import {
   type Flag,
   type SecretFlag,
-  type SecretValue,
+  type SecretText,
   secretFlag,
   valueFlag,
 } from '../../base/flags/declaration.js';
@@ -63,8 +63,8 @@ export function parseRemoteCluster<Name extends string>(
     throw new Error(`--${name}-cert and --${name}-key must be given together`);
   }
   const { user, password = '' } = splitLogin(
-    get(`${name}-user`) as SecretValue,
-    get(`${name}-password`) as SecretValue,
+    get(`${name}-user`) as SecretText,
+    get(`${name}-password`) as SecretText,
   );
   if ((user === '') !== (password === '')) {
     throw new Error(`a login needs --${name}-user NAME:PASSWORD, or NAME and --${name}-password`);

@@ -168,6 +168,7 @@ describeReleases('a login', ['main'], (release) => {
     expect([code, stderr]).toEqual([1, expect.stringContaining('give --user')]);
     expect(toProd.take()).not.toContain(PASSWORD);
     await succeeds(`get /a --context=prod --endpoints=${toProd.endpoint} ${ROOT}`);
+    expect(toProd.take()).toContain(PASSWORD);
   });
 
   it('does not go to a listed address at which another cluster answers', async () => {

@@ -78,6 +78,7 @@ describeReleases('passwords and tokens', [4], (release) => {
         'ls ./some.db',
         'rm /a',
         'history --since=5',
+        'grep --sumary x',
       ]) {
         expectNone((await run(`${line} ${flags} ${login}`)).output, `${line} ${login}`);
       }
@@ -150,6 +151,8 @@ describeReleases('passwords and tokens', [4], (release) => {
       }
       expectNone(text, `wal follow ${format}`);
     }
+    const filter = `wal grep --from=${etcd.dataDir} --user=root:${PASSWORD}`;
+    expectNone((await run(filter)).output, filter);
     const { stdout } = await runLine('etcd-dump-logs', [etcd.dataDir]);
     expect(`${stdout}`).toContain('auth_user_add:<name:"root" password:"<value removed>"');
   });

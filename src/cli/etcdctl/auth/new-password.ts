@@ -1,6 +1,6 @@
 import { errorMessage } from '../../../base/errors.js';
-import type { SecretValue } from '../../../base/flags/declaration.js';
-import { isSameValue, secretValue } from '../../../base/flags/secret-flags.js';
+import type { SecretText } from '../../../base/flags/declaration.js';
+import { isSameValue, secretText } from '../../../base/flags/secret-flags.js';
 import { badArguments } from '../../exit.js';
 import { askSecret, readLine } from '../../frame/terminal/prompt.js';
 import type { Terminal } from '../../frame/terminal/terminal.js';
@@ -15,8 +15,8 @@ export async function newPassword(
   terminal: Terminal,
   user: string,
   interactive: boolean,
-): Promise<SecretValue> {
-  if (!interactive) return secretValue(firstWord(await readLine(terminal.stdin)));
+): Promise<SecretText> {
+  if (!interactive) return secretText(firstWord(await readLine(terminal.stdin)));
   const password = await ask(terminal, `Password of ${user}: `);
   if (password === '') throw badArguments('empty password');
   const again = await ask(terminal, `Type password of ${user} again for confirmation: `);
@@ -24,7 +24,7 @@ export async function newPassword(
   return password;
 }
 
-async function ask(terminal: Terminal, prompt: string): Promise<SecretValue> {
+async function ask(terminal: Terminal, prompt: string): Promise<SecretText> {
   try {
     return await askSecret(terminal, prompt);
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Lets `batch` ask for the user's password once, instead of once for each of its commands. */
 
-import type { Flags, SecretValue } from '../../../base/flags/declaration.js';
-import { secretValue, splitLogin } from '../../../base/flags/secret-flags.js';
+import type { Flags, SecretText } from '../../../base/flags/declaration.js';
+import { secretText, splitLogin } from '../../../base/flags/secret-flags.js';
 import type { ParsedArguments } from '../args/flag-set.js';
 import { ADDRESS_FLAGS, USER_FLAGS } from '../catalog/global-flags.js';
 import { variableOf } from '../connection/environment.js';
@@ -18,7 +18,7 @@ export async function withPassword(
 ): Promise<ParsedArguments<Flags>> {
   const { flags, given } = input;
   const login = given.has('user') ? flags.user : await userOfContext(input, terminal);
-  const { user, password: known } = splitLogin(login as SecretValue);
+  const { user, password: known } = splitLogin(login as SecretText);
   const hasCredentials =
     known !== undefined || given.has('password') || given.has('auth-jwt-token');
   if (user === '' || hasCredentials) return input;
@@ -34,12 +34,12 @@ export async function withPassword(
 async function userOfContext(
   { flags: values, given }: ParsedArguments<Flags>,
   { environment }: Terminal,
-): Promise<SecretValue> {
+): Promise<SecretText> {
   if (!given.has('context')) return '';
   const { ContextsFile } = await import('../connection/contexts-file.js');
   const file = new ContextsFile({ values, given }, environment);
   const { user = '', password } = await file.get(String(values.context));
   const isSet = (flag: string): boolean => Boolean(environment[variableOf(flag)]);
   const hasVariables = ADDRESS_FLAGS.some(isSet) && USER_FLAGS.some(isSet);
-  return password || hasVariables ? '' : secretValue(String(user));
+  return password || hasVariables ? '' : secretText(String(user));
 }

@@ -4,7 +4,7 @@
  */
 
 import { defaultValues } from '../../../base/flags/flag-set.js';
-import { secretValue } from '../../../base/flags/secret-flags.js';
+import { secretText } from '../../../base/flags/secret-flags.js';
 import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
 import { badArguments } from '../../exit.js';
 import { ADDRESS_FLAGS, GLOBAL_FLAGS } from '../catalog/global-flags.js';
@@ -65,7 +65,7 @@ export async function applyContext(
     if (!(setting in context) || isChosen(setting)) continue;
     // The context's password belongs to the context's user, and must not be sent for another one.
     if (setting === 'password' && isChosen('user')) continue;
-    values[setting] = setting === 'user' ? secretValue(String(context.user)) : context[setting];
+    values[setting] = setting === 'user' ? secretText(String(context.user)) : context[setting];
     given.add(setting);
   }
   return {

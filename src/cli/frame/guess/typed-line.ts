@@ -5,6 +5,7 @@
  */
 
 import { declaredName, type Flag, type Flags } from '../../../base/flags/declaration.js';
+import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
 import { FLAGS_KNOWN_AS, NEEDLESS_FLAGS } from './foreign-flags.js';
 import type { Part } from './phrase.js';
 import { typingErrors } from './similar-words.js';
@@ -168,10 +169,24 @@ class TypedLineReader {
     const takesValue = flag.kind !== 'bool' && !flag.mayBeSwitch;
     const record = (typed: string | undefined) => {
       const value = typed === undefined && takesValue ? 'VALUE' : correctedValue(flag, typed);
-      this.#line.flags.push({ name, spelling, value, secret: flag.secret });
+      this.#line.flags.push({
+        name,
+        spelling,
+        value,
+        secret: flag.secret ?? lookalike(name, value),
+      });
     };
     return { takesValue, record };
   }
+}
+
+/**
+ * A command's own flag may have the name of a secret one, as `wal grep --user` has. A colon in its
+ * value may begin a password or be part of a name, so no part of that value is repeated.
+ */
+function lookalike(name: string, value: string | undefined): Flag['secret'] {
+  const global: Flags = GLOBAL_FLAGS;
+  return global[name]?.secret !== undefined && value?.includes(':') ? 'all' : undefined;
 }
 
 function correctedValue(flag: Flag, value: string | undefined): string | undefined {

@@ -3,8 +3,8 @@
 import type { Readable } from 'node:stream';
 import { ReadStream } from 'node:tty';
 import { toUtf8 } from '../../../base/decode-text.js';
-import type { SecretValue } from '../../../base/flags/declaration.js';
-import { secretValue } from '../../../base/flags/secret-flags.js';
+import type { SecretText } from '../../../base/flags/declaration.js';
+import { secretText } from '../../../base/flags/secret-flags.js';
 import type { Terminal } from './terminal.js';
 
 /** Maximum length of a line of input. */
@@ -24,14 +24,14 @@ const DELETE = 0x7f;
  * removed. The end of the input ends the line too.
  * @throws Error if reading fails or the line is longer than 1 MiB
  */
-export async function askSecret(terminal: Terminal, prompt: string): Promise<SecretValue> {
+export async function askSecret(terminal: Terminal, prompt: string): Promise<SecretText> {
   const stdin = terminal.keyboard ?? terminal.stdin;
   const cut = stdin instanceof ReadStream ? editedLine : plainLine;
   // Switch the echo off before the prompt appears, so that not even the first keystroke is shown.
   if (stdin instanceof ReadStream) stdin.setRawMode(true);
   try {
     terminal.out(prompt);
-    return secretValue((await readUntil(stdin, cut, terminal.interruption)).trim());
+    return secretText((await readUntil(stdin, cut, terminal.interruption)).trim());
   } finally {
     if (stdin instanceof ReadStream) stdin.setRawMode(false);
     terminal.out('\n');
