@@ -62,15 +62,15 @@ async function following(flags: readonly string[], files: readonly string[] = []
   return { link, to, result, stop, count, shows, breakStore };
 }
 
-it('prints JSON lines, and warns of encrypted backups in the same place', async () => {
-  const { stop } = await following(['-w', 'jsonl'], ['old.db.gz.age']);
+it('prints JSON lines, and joins encrypted backups if it is asked to', async () => {
+  const { stop } = await following(['-w', 'jsonl', '--without-encryption'], ['old.db.gz.age']);
   const { stdout, stderr, exitCode } = await stop();
   const kinds = stdout
     .trimEnd()
     .split('\n')
     .map((line) => JSON.parse(line).kind);
   expect([kinds, exitCode]).toEqual([['backup', 'following', 'segment'], 0]);
-  expect(stderr).toMatch(/^Warning: this backup is not encrypted.*old\.db\.gz\.age\n$/);
+  expect(stderr).toBe('');
 });
 
 it('gives up on a store that takes nothing', async () => {

@@ -55,12 +55,14 @@ it('a backup by hand is for the current key of the context, never for one that o
   ]).toEqual([3, 0]);
 });
 
-it('a lost key stops a backup into the store, but not a plain copy elsewhere', async () => {
+it('a lost key stops each backup, unless a plain one is asked for', async () => {
   const { root, store, key, prod, byHand } = await withContext();
   rmSync(key.path);
   expectRefusal(await run(`backup run ${prod}`), 'no such file');
   expect(existsSync(store)).toBe(false);
-  expect((await byHand(`--to=${root}/copy`)).file.encodings).toEqual(['gzip']);
+  expectRefusal(await run(`backup run ${prod} --to=${root}/copy`), 'no such file');
+  const { file } = await byHand(`--to=${root}/copy --without-encryption`);
+  expect(file.encodings).toEqual(['gzip']);
   await succeed(`backup verify ${root}/copy ${prod}`);
 });
 

@@ -1,15 +1,12 @@
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { makeBackup } from '../../../src/tools/library/backups.js';
-import { freePort } from '../../support/loopback.js';
 import { PATIENT_COMMAND } from '../../support/patience.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../../support/real-etcd.js';
-import { startBinary } from '../../support/run-binary.js';
 import { runLine } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
-import { until } from '../../support/until.js';
 
 async function kit(argv: readonly string[], environment: Record<string, string> = {}) {
   const { stdout, stderr, exitCode } = await runLine('etcdkit', argv, { environment });
@@ -68,23 +65,10 @@ describe.skipIf(!hasRealEtcd)('a store of encrypted backups', () => {
     expect([(await backUp(store)).exitCode, await plainFiles(store)]).toEqual([128, []]);
   });
 
-  it('refuses a server that has no key', async () => {
-    const store = await encryptedStore();
-    const [client, peer] = [await freePort(), await freePort()];
-    const log = join(await tempDir(), 'log');
-    await writeFile(log, '');
-    const { child } = startBinary('etcdkit', [
-      ...['serve', `--data-dir=${await tempDir()}`, `--log-outputs=${log}`],
-      ...[`--backup-to=${store}`, '--backup-schedule=* * * * *'],
-      `--listen-client-urls=http://127.0.0.1:${client}`,
-      `--advertise-client-urls=http://127.0.0.1:${client}`,
-      `--listen-peer-urls=http://127.0.0.1:${peer}`,
-    ]);
-    onTestFinished(() => void child.kill('SIGKILL'));
-    await until('the server logs the refusal', async () =>
-      (await readFile(log, 'utf8')).includes('set --backup-recipients-file'),
-    );
-    expect(await plainFiles(store)).toEqual([]);
+  it("is also one that has only a script's encrypted snapshots", async () => {
+    const store = await tempDir();
+    await writeFile(join(store, 'monday.db.gz.age'), '');
+    expect([(await backUp(store)).exitCode, await plainFiles(store)]).toEqual([128, []]);
   });
 
   it('goes back to plain text with the flag, and then needs it no more', async () => {

@@ -61,16 +61,20 @@ describe('a server with --backup-to', () => {
     );
   });
 
-  it('warns if an unencrypted backup joins encrypted ones', async () => {
+  it('makes no unencrypted backup among encrypted ones', async () => {
     const directory = await tempDir();
     await writeFile(join(directory, '2020-01-01T00-00-00.000Z.db.gz.age'), '');
     const warn = vi.fn();
     const logger = { debug: vi.fn(), info: vi.fn(), warn, error: vi.fn() };
     const etcd = await startEtcd({ flags: [`--backup-to=${directory}`], logger });
     onTestFinished(() => etcd.stop());
-    await until('there is a backup', async () => (await readdir(directory)).length >= 3);
-    const warning = expect.stringContaining('this backup is not encrypted');
-    expect(warn).toHaveBeenCalledWith(expect.stringContaining('check the backups'), { warning });
+    const metrics = async () => (await fetch(`${etcd.url}/metrics`)).text();
+    await until('a backup has failed', async () => (await metrics()).includes('etcdkit_backup_'));
+    expect(warn).toHaveBeenCalledWith(
+      expect.stringContaining('failed to back up the cluster'),
+      expect.objectContaining({ error: expect.stringContaining('set --backup-recipients-file') }),
+    );
+    expect(await readdir(directory)).toHaveLength(1);
   });
 
   it.each([

@@ -6,9 +6,9 @@ import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { openStoreForWriting } from '../../stores/open-store.js';
 import { type BackupStore, unlessRefused } from '../../stores/store.js';
 import { backupError } from '../backup-error.js';
-import { requireEncryption } from '../encryption/plain-backups.js';
 import type { Manifest } from '../manifest.js';
 import { recordOutcome } from '../metrics/outcome-recorder.js';
+import { requireEncryption } from '../plain-backups.js';
 import { checkedSnapshot, packed } from '../snapshot-stream.js';
 import { type AcceptedShortfalls, backupShortfalls } from './backup-shortfalls.js';
 import {
@@ -23,7 +23,7 @@ import type { TimeClues } from './snapshot-time.js';
 
 /* Full backups for `backup run` and the exported tools: once, on a schedule, or as a stream. */
 
-export { MissingEncryptionError } from '../encryption/plain-backups.js';
+export { MissingEncryptionError } from '../plain-backups.js';
 export { validTags } from '../tags.js';
 export type { BackupEvent, DestinationOptions };
 

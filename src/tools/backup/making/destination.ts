@@ -4,8 +4,8 @@ import type { DecryptionKeys, EncryptionKeys } from '../../encryption/encryption
 import { openStoreForWriting } from '../../stores/open-store.js';
 import { type BackupStore, StoreError } from '../../stores/store.js';
 import { encryptionKeysFrom } from '../encryption/derived-keys.js';
-import type { Protection } from '../encryption/plain-backups.js';
 import type { Inclusion, InclusionOptions } from '../included/inclusion.js';
+import type { Protection } from '../plain-backups.js';
 
 /** Where new backups go, for which keys, and with which files of the node. */
 export interface DestinationOptions

@@ -9,8 +9,8 @@ import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { openStoreForWriting } from '../../stores/open-store.js';
 import { StoreError } from '../../stores/store.js';
 import { doubtText } from '../doubt.js';
-import { MissingEncryptionError } from '../encryption/plain-backups.js';
 import { lastDrill, type Outcome, OutcomeGauges } from '../metrics/backup-metrics.js';
+import { MissingEncryptionError } from '../plain-backups.js';
 import { parseRetention } from '../retention/policy.js';
 import { type BackupEvent, makeBackup } from './make-backup.js';
 

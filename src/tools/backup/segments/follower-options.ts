@@ -7,9 +7,9 @@ import type { Clock } from '../../../base/platform/time/clock.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import type { BackupStore } from '../../stores/store.js';
-import type { Protection } from '../encryption/plain-backups.js';
 import type { Archive } from '../included/archive-name.js';
 import type { Manifest } from '../manifest.js';
+import type { Protection } from '../plain-backups.js';
 import type { Segment } from './segment.js';
 
 /** What the backup follower reports, for the log of `backup follow`. */

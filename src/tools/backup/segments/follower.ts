@@ -9,7 +9,7 @@ import { diagnosedMessage } from '../../../client/errors.js';
 import { RpcError } from '../../../protocol/proto/errors.js';
 import { SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
 import { StoreError } from '../../stores/store.js';
-import { MissingEncryptionError } from '../encryption/plain-backups.js';
+import { MissingEncryptionError } from '../plain-backups.js';
 import { BackupChoice, type ExtendedBackup } from './backup-choice.js';
 import { ChangeQueue } from './change-queue.js';
 import { ChangeReceiver } from './change-receiver.js';

@@ -199,6 +199,15 @@ export function elementText(xml: string, name: string): string {
   });
 }
 
+/** Returns an empty object for an empty text, and undefined for a text that is no JSON object. */
+export function jsonIn<T extends object>(text: string): Partial<T> | undefined {
+  try {
+    return text.trim() === '' ? {} : { ...JSON.parse(text) };
+  } catch {
+    return undefined;
+  }
+}
+
 /** Returns an XML document without its declaration and the blanks around it. */
 export function bareXml(text: string): string {
   return text.replace(/^\s*<\?xml[^>]*>/, '').trim();

@@ -1,6 +1,7 @@
 import type { storage_v1 } from '@googleapis/storage';
 import {
   IncompleteAnswer,
+  jsonIn,
   limitedText,
   noResult,
   ServiceError,
@@ -21,7 +22,7 @@ import {
 import { rootOf } from '../bucket/bucket-url.js';
 import type { Requests } from '../bucket/requests.js';
 import { StoreError } from '../store.js';
-import { type GoogleClient, jsonIn, RESUME_INCOMPLETE } from './google-client.js';
+import { type GoogleClient, RESUME_INCOMPLETE } from './google-client.js';
 import type { GoogleCredentials } from './google-credentials.js';
 import type { GoogleLocation } from './google-location.js';
 

@@ -7,6 +7,7 @@ import type {
 import {
   type Answer,
   type Explanation,
+  jsonIn,
   limitedText,
   noResult,
   Refusal,
@@ -68,15 +69,6 @@ export function googleClient(
   };
   const options = { rootUrl: rootOf(endpoint), adapter: adapter as Adapter, retry: false };
   return { objects: loadOptionalSdk('@googleapis/storage').storage('v1').objects, options, send };
-}
-
-/** Returns an empty object for an empty text, and undefined for a text that is no JSON object. */
-export function jsonIn<T extends object>(text: string): Partial<T> | undefined {
-  try {
-    return text.trim() === '' ? {} : { ...JSON.parse(text) };
-  } catch {
-    return undefined;
-  }
 }
 
 const LOCK_CODES = ['retentionPolicyNotMet', 'objectUnderActiveHold'];

@@ -1,14 +1,13 @@
 import { join } from 'node:path';
 import { errorMessage } from '../../../base/errors.js';
 import { Secret } from '../../../base/secret.js';
-import { limitedText, withMessage } from '../bucket/answers.js';
+import { jsonIn, limitedText, withMessage } from '../bucket/answers.js';
 import type { BucketOptions } from '../bucket/bucket.js';
 import { requireSafeForTokens } from '../bucket/bucket-url.js';
 import { loadOptionalSdk } from '../bucket/optional-sdk.js';
 import type { CredentialSource, Expiring } from '../bucket/renewed-credentials.js';
 import { transportFor } from '../bucket/requests.js';
 import { StoreError } from '../store.js';
-import { jsonIn } from './google-client.js';
 import type { GoogleLocation } from './google-location.js';
 
 /*

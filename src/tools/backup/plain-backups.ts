@@ -1,9 +1,9 @@
-import type { Clock } from '../../../base/platform/time/clock.js';
-import { ToolError } from '../../../base/tool-error.js';
-import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
-import type { BackupStore, StoredFile } from '../../stores/store.js';
-import { isInFuture } from '../backup-order.js';
-import { millisOfName, NAME_TIME } from '../segments/segment.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { ToolError } from '../../base/tool-error.js';
+import type { EncryptionKeys } from '../encryption/encryption-keys.js';
+import type { BackupStore, StoredFile } from '../stores/store.js';
+import { isInFuture } from './backup-order.js';
+import { millisOfName, NAME_TIME } from './segments/segment.js';
 
 /*
  * Keeps unencrypted data out of a store of encrypted backups, where it usually means that a flag was
@@ -13,6 +13,8 @@ import { millisOfName, NAME_TIME } from '../segments/segment.js';
 
 /** A file with data of a backup: its snapshot, its changes or a node's files. */
 const DATA_FILE = new RegExp(`^(${NAME_TIME})\\..*\\.(?:gz|zst|age)$`);
+/** A snapshot that a script has encrypted, as `backup run --to -` does. Its name tells no date. */
+const LOOSE_SNAPSHOT = /\.db(?:\.gz|\.zst)?\.age$/;
 
 /** How a writer wants its backups to be protected. */
 export interface Protection {
@@ -51,7 +53,10 @@ export function requireEncryption(
     data.at(-1),
     data.findLast(({ millis }) => !isInFuture(millis, clock.wallMillis())),
   ];
-  const encrypted = latest.find((file) => file?.name.endsWith('.age'));
+  const encrypted =
+    data.length === 0
+      ? files.find(({ name }) => LOOSE_SNAPSHOT.test(name))
+      : latest.find((file) => file?.name.endsWith('.age'));
   if (encrypted !== undefined)
     throw new MissingEncryptionError(writer.store.locate(encrypted.name));
 }
