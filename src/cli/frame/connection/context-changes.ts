@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path';
 import type { Flags } from '../../../base/flags/declaration.js';
+import { hasPrivateKey } from '../../../base/private-keys.js';
 import { hasUrlSecret } from '../../../base/url-secrets.js';
 import { badArguments } from '../../exit.js';
 import { EMPTY_HINT } from '../args/empty-values.js';
@@ -84,6 +85,7 @@ function storedValue(setting: string, value: Context[string]): Context[string] |
  * tilde in `--backups=~/etcd`.
  */
 function storedPath(path: string): string {
+  if (hasPrivateKey(path)) throw badArguments('a private key is given where a path belongs');
   return IN_HOME.test(path) ? path : resolve(path);
 }
 
