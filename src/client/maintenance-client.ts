@@ -21,6 +21,15 @@ const { maintenance } = SERVICES;
 /** An alarm among the errors of a status. etcd leaves out the id 0, and varies the spaces. */
 const ALARM_TEXT = /^(?:memberID:(\d+)\s+)?alarm:(NOSPACE|CORRUPT)\s*$/;
 
+/** Returns the alarms of the whole cluster, as far as the member that has answered knows them. */
+export function alarmsIn({ errors }: StatusResponse): AlarmMember[] {
+  return errors.flatMap((text) => {
+    const [, id = '0', name] = ALARM_TEXT.exec(text) ?? [];
+    const alarm = name === 'NOSPACE' ? AlarmType.NOSPACE : AlarmType.CORRUPT;
+    return name === undefined ? [] : [{ memberID: BigInt(id), alarm }];
+  });
+}
+
 /**
  * Calls of etcdserverpb.Maintenance. Status, hashes, snapshots and defragmentation apply to the
  * member that answers, so use a client with a single endpoint for them.
@@ -57,13 +66,7 @@ export class MaintenanceClient {
       if (isEtcdError(error, 'PermissionDenied') || isEtcdError(error, 'UserEmpty')) return;
       throw error;
     });
-    if (!status?.leader) return undefined;
-    const alarms = status.errors.flatMap((text): AlarmMember[] => {
-      const [, id = '0', name] = ALARM_TEXT.exec(text) ?? [];
-      const alarm = name === 'NOSPACE' ? AlarmType.NOSPACE : AlarmType.CORRUPT;
-      return name === undefined ? [] : [{ memberID: BigInt(id), alarm }];
-    });
-    return { header: status.header, alarms };
+    return status?.leader ? { header: status.header, alarms: alarmsIn(status) } : undefined;
   }
 
   /** Disarms all active alarms. The response lists them and has no header, as in etcdctl. */

@@ -89,9 +89,14 @@ export interface CopyPlan extends WritePlan {
  */
 export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
   const { from, to, source, origin, lostLeases } = options;
-  await refuseOverlap(options);
+  const isOverlapping = overlaps(options);
+  if (isOverlapping && (!source || options.sharesEndpoint)) throw overlapError(options);
   const pairs = await pairsNow(options);
   await requireCopyable(pairs(), options);
+  // Different endpoints may still belong to one cluster. The test for that writes, so it comes last,
+  // and only for a rename that is not a dry run, because nothing else deletes keys.
+  if (isOverlapping && origin && !options.isDryRun && (await isOneCluster(origin, options)))
+    throw overlapError(options);
   const copyOf: StepFor = (before, { key, after }) => ({
     key: Buffer.concat([to, key]),
     content: { value: before.value, lease: before.lease },
@@ -167,22 +172,17 @@ async function requireCopyable(
 }
 
 /**
- * Refuses old and new names that overlap within one cluster. A key could then be its own copy, and
- * a rename would delete it.
+ * Whether the old and the new names overlap. Within one cluster a key could then be its own copy,
+ * and a rename would delete it.
  */
-async function refuseOverlap(options: CopyOptions): Promise<void> {
-  const { from, to, isPrefix, source, origin } = options;
-  const overlaps = isPrefix ? startsWith(from, to) || startsWith(to, from) : from.equals(to);
-  if (!overlaps) return;
-  if (source && !options.sharesEndpoint) {
-    // Different endpoints may still belong to one cluster. That is tested only for a rename that is
-    // not a dry run, because nothing else deletes keys.
-    const deletes = origin !== undefined && !options.isDryRun;
-    if (!deletes || !(await isOneCluster(origin, options))) return;
-  }
+function overlaps({ from, to, isPrefix }: CopyOptions): boolean {
+  return isPrefix ? startsWith(from, to) || startsWith(to, from) : from.equals(to);
+}
+
+function overlapError({ from, to, isPrefix, origin }: CopyOptions): ToolError {
   const detour = isPrefix ? 'use an intermediate prefix that is outside both' : undefined;
   const hint = origin ? 'the source and the target are the same cluster' : detour;
-  throw new ToolError('invalid-argument', `${shownKey(from)} and ${shownKey(to)} overlap`, {
+  return new ToolError('invalid-argument', `${shownKey(from)} and ${shownKey(to)} overlap`, {
     hint,
   });
 }

@@ -122,6 +122,7 @@ describeReleases('a dry run', ['main', 4], (release) => {
 
   it.each([
     ['a plan that is not confirmed', 'revert /app/color', 1],
+    ['a plan of maintenance that is not confirmed', 'maintain defrag --min-free=0%', 1],
     ['a run that a conflict stops', 'import KEYS', 7],
     ['a read-only context', '--context=prod import KEYS --overwrite --dry-run', 0],
     ['a health check in a read-only context', '--context=prod endpoint health', 0],

@@ -95,7 +95,7 @@ it.skipIf(!hasRealEtcd).for(['a new authority', "another authority below the cli
     };
     start(REAL_ETCD, `${parent}/one/members/m0/etcd.yaml`);
     const real = clientOf(a);
-    await until('the first member serves', () => real.put('key', 'value'));
+    await until('the first member serves', () => real.put('key', 'value').then(Boolean));
 
     expect((await init('two', [a, b], named('peer-authority', peers))).exitCode).toBe(0);
     await real.cluster.memberAdd({ peerURLs: [`https://127.0.0.1:${b.peer}`] });
@@ -103,7 +103,7 @@ it.skipIf(!hasRealEtcd).for(['a new authority', "another authority below the cli
     writeFileSync(file, readFileSync(file, 'utf8').replace('state: new', 'state: existing'));
     start(binaryPath('etcd'), file);
     const ours = clientOf(b);
-    await until('the new member has the key', () => ours.get('key'));
+    await until('the new member has the key', () => ours.get('key').then(Boolean));
 
     for (const { peer } of [a, b]) {
       const as = (pair: string) => isAccepted(peer, tlsOf(isNew ? peers : root, pair));

@@ -82,7 +82,10 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
         quotaOf,
       });
       const state = await readMembers(members, callOptions);
-      return { members, state: { ...state, full: await fullMembers(members, callOptions) } };
+      return {
+        members,
+        state: { ...state, full: await fullMembers(members, callOptions, state.leader) },
+      };
     } catch (error) {
       if (!(error instanceof UnhealthyClusterError)) throw error;
       throw new CommandFailure(ExitCode.Error, error.message, {

@@ -3,6 +3,7 @@ import type { Client } from '../../../client/client.js';
 import { diagnosisText } from '../../../client/diagnosis.js';
 import { addressOf } from '../../../client/endpoint.js';
 import { diagnosesOf, errorText } from '../../../client/errors.js';
+import { alarmsIn } from '../../../client/maintenance-client.js';
 import { AlarmType, type Member } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /*
@@ -165,15 +166,21 @@ async function readMember(
 
 /**
  * Reads the alarms. Returns the names of the members with a NOSPACE alarm.
+ * @param leader given for a plan, which must add no entry to the WAL as a list of alarms does. The
+ *   alarms are then taken from the leader's status.
  * @throws UnhealthyClusterError if a member has a CORRUPT alarm
  */
 export async function fullMembers(
   members: readonly ConnectedMember[],
   callOptions: () => CallOptions,
+  leader?: bigint,
 ): Promise<string[]> {
+  const leading = members.find(({ id }) => id === leader);
   // Ask a voter, because learners refuse this request.
   const voter = members.find(({ isLearner }) => !isLearner);
-  const { alarms = [] } = (await voter?.client.maintenance.alarmList(callOptions())) ?? {};
+  const alarms = leading
+    ? alarmsIn(await leading.client.maintenance.status(callOptions()))
+    : ((await voter?.client.maintenance.alarmList(callOptions()))?.alarms ?? []);
   const named = alarms.map(({ memberID, alarm }) => {
     const name = members.find(({ id }) => id === memberID)?.name ?? memberID.toString(16);
     return { name, alarm };
