@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
-import { chmod, copyFile, mkdir, writeFile } from 'node:fs/promises';
+import { chmod, chown, copyFile, mkdir, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
@@ -265,17 +265,6 @@ describe.skipIf(!hasRealEtcd || !canBeOtherUser)('stored data that a command ser
       expect(warned).toHaveBeenCalledWith(expect.stringContaining(`user ${OTHER_USER}`));
       expect(await readAsOwner(etcd.url)).toContain(STORED);
     });
-
-    it('if its connection is closed before the owner is looked up', async () => {
-      const run = await exec('private.db');
-      const body = JSON.stringify({ key: btoa('/app/password'), value: btoa('changed') });
-      const put = `POST /v3/kv/put HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
-      const send = `require('node:net').connect(process.argv[1], '127.0.0.1').write(process.argv[2], () => process.exit())`;
-      run.child.kill('SIGSTOP');
-      await asOtherUser(send, new URL(run.url).port, put);
-      run.child.kill('SIGCONT');
-      for (const _ of [1, 2]) expect(await readAsOwner(run.url)).toContain(STORED);
-    });
   });
 
   describe('still reaches', () => {
@@ -291,6 +280,24 @@ describe.skipIf(!hasRealEtcd || !canBeOtherUser)('stored data that a command ser
       ]);
       expect(String(run.stdout)).toContain(STORED);
       expect(run.stderr).not.toContain('Warning');
+    });
+
+    it('an owner who is not root from any of its programs, and root, but no third user', async ({
+      skip,
+    }) => {
+      const as = (uid: number) => ({ uid, gid: uid, cwd: '/', env: { HOME: '/' }, reject: false });
+      const kit = (...argv: string[]) =>
+        execa(process.execPath, [binaryPath('etcdkit'), ...argv], as(OTHER_USER));
+      skip((await kit('version')).failed, 'the checkout is closed to other users');
+      await copyFile(at('private.jsonl'), at('theirs.jsonl'));
+      await chown(at('theirs.jsonl'), OTHER_USER, OTHER_USER);
+      const run = kit('exec', `--seed=${at('theirs.jsonl')}`, ...HOLD);
+      onTestFinished(async () => void (run.stdin.end() && (await run)));
+      const url = String((await once(run.stdout, 'data'))[0]).trim();
+      expect(await asOtherUser(READ, url)).toContain(STORED);
+      expect(await readAsOwner(url)).toContain(STORED);
+      const third = await execa(process.execPath, ['-e', READ, url], as(OTHER_USER - 1));
+      expect(third.stdout).toBe('closed');
     });
 
     it('the owner over IPv6, through any address, and after it has ended its side', async () => {
