@@ -72,9 +72,9 @@ describe('cert renew', () => {
     const { certificates } = JSON.parse((await renew(directory, '-w=json')).stdout);
     expect(certificates).toHaveLength(3);
     expect(lstatSync(link).isSymbolicLink()).toBe(true);
-    for (const path of [target, certificates[0].old_file]) {
-      expect(statSync(path)).toMatchObject({ uid, gid, mode });
-    }
+    expect(statSync(target)).toMatchObject({ uid, gid, mode });
+    // No service reads the old copy of the key.
+    expect(statSync(certificates[0].old_file)).toMatchObject({ uid, gid, mode: 0o100600 });
     expect(readFileSync(target, 'utf8')).toContain(`-----END CERTIFICATE-----\n# für root\n${key}`);
     expect(daysLeft(certificateAt(target))).toBe(365);
   });
