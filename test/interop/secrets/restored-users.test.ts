@@ -113,13 +113,28 @@ describeReleases('the users of a state after the last full backup', ['main', 4],
     expect(await kit('user', 'list', `--from=${store}`)).toMatchObject({ exitCode: 0 });
   });
 
+  it('are not guessed by a follower that auth enable has locked out', async () => {
+    const { store, ctl, put, stored, follow } = await scene(...USERS);
+    const follower = await follow('--give-up-after=1ms');
+    const before = put();
+    await stored(before);
+    follower.child.kill('SIGSTOP');
+    ctl('auth enable');
+    put();
+    follower.child.kill('SIGCONT');
+    await follower.done;
+    // The follower may be refused before the write reaches it.
+    const { exitCode, stdout, stderr } = await restore(store);
+    expect(exitCode === 7 ? stderr : stdout).toMatch(new RegExp(`(--rev=|revision )${before}\\b`));
+  });
+
   if (release.minor === 4) return;
 
-  it('are unknown if the cluster is lost before they are compared', async () => {
+  it('are unknown if the cluster is lost before they are compared, until it is back', async () => {
     const { etcd, store, put, stored, follow } = await scene(...USERS, 'auth enable');
     const link = await startSwitchedLink(etcd.endpoint);
     onTestFinished(() => link.close());
-    await follow(ROOT, `--endpoints=${link.endpoint}`, '--interval=1h');
+    const follower = await follow(ROOT, `--endpoints=${link.endpoint}`, '--interval=1h');
     const last = put();
     // `ctl` blocks this process and so the link, which passes the change on during this pause.
     await setTimeout(1000);
@@ -127,6 +142,12 @@ describeReleases('the users of a state after the last full backup', ['main', 4],
     link.switchTo(undefined);
     await stored(last);
     await expectRefusal(store, last - 1);
+    link.switchTo(etcd.endpoint);
+    await follower.until(`Storing all changes after revision ${last}`);
+    follower.child.kill('SIGTERM');
+    expect((await follower.done).exitCode).toBe(0);
+    expect((await readdir(store)).filter((name) => /\.(json|users)$/.test(name))).toHaveLength(1);
+    expect(await restore(store)).toMatchObject({ exitCode: 0, stderr: '' });
   });
 
   it('stop all that makes a cluster, and no reader of keys', async () => {
