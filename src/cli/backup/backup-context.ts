@@ -33,7 +33,7 @@ export async function contextOf(
   return new ContextsFile({ values: flags, given }, environment).get(name);
 }
 
-export function storesOf({ backups }: Context): readonly string[] {
+function storesOf({ backups }: Context): readonly string[] {
   return Array.isArray(backups) ? backups : [];
 }
 
