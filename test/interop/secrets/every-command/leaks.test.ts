@@ -1,5 +1,6 @@
 import { lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { freePort } from '../../../support/loopback.js';
 import { PATIENT_FLAGS } from '../../../support/patience.js';
@@ -7,7 +8,7 @@ import { isRealSince, MAIN_RELEASE, realRelease } from '../../../support/real-pr
 import { runLine, sourceDispatcher } from '../../../support/run-command.js';
 import { hasS3Server, S3_KEYS } from '../../../support/s3-server.js';
 import { makeTempDir, type TempDir } from '../../../support/temp-dir.js';
-import { PLANTED, type SecretName, SecretSearch } from './planted.js';
+import { PLANTED, type SecretName, SecretSearch, writtenPart } from './planted.js';
 import { copyTree, type Scene, startScene } from './scene.js';
 import { MAY_APPEAR, type Place, type Row, TABLE } from './table.js';
 import { hasStrace, type Invocation, type Ran, runTraced } from './traced-run.js';
@@ -39,7 +40,7 @@ describe('the table of secrets', () => {
     expect(offered.map(([name]) => name).filter((name) => !tried.includes(name))).toEqual([]);
   });
 
-  it('is searched in base64 and hex, at any position and below another base64', () => {
+  it('is searched in base64 and hex, at any position, below another base64 and in gzip', () => {
     const search = new SecretSearch({
       ...PLANTED,
       identity: 'I'.repeat(32),
@@ -49,9 +50,10 @@ describe('the table of secrets', () => {
       const text = `${before}${PLANTED.password}.`;
       const hex = Buffer.from(text).toString('hex');
       for (const form of [text, hex, btoa(text), btoa(before + btoa(text))])
-        expect(search.in(form)).toEqual(['password']);
+        expect(search.in(Buffer.from(form))).toEqual(['password']);
     }
-    expect(search.in('password')).toEqual([]);
+    expect(search.in(gzipSync(PLANTED.value))).toEqual(['value']);
+    expect(search.in(Buffer.from('password'))).toEqual([]);
   });
 });
 
@@ -168,11 +170,11 @@ describe.runIf(isRealSince(7) && hasS3Server && hasStrace)('no secret gets out',
       }
     };
     judge('output', search.in(output));
-    judge('arguments', search.in(trace?.children ?? ''));
+    judge('arguments', search.in(Buffer.from(trace?.children ?? '')));
     for (const [place, sent] of Object.entries(scene.sent()))
       judge(place as Place, search.in(sent));
     for (const path of [...filesIn(out), ...filesIn(temporary)]) {
-      const [secrets, name] = [search.inFile(path), relative(top, path)];
+      const [secrets, name] = [search.in(writtenPart(path)), relative(top, path)];
       const isTemporary = /^tmp\/|\/\.(?!config)/.test(name);
       judge(isTemporary ? 'temporary files' : 'files', secrets, name);
       if (secrets.length > 0 && lstatSync(path).mode & 0o077) leaks.push(`others can read ${name}`);
@@ -182,7 +184,7 @@ describe.runIf(isRealSince(7) && hasS3Server && hasStrace)('no secret gets out',
       const isPublic = name.startsWith('out/') && (isDirectory || PUBLIC_FILE.test(name));
       // A directory that is private hides its subdirectories, and the cache of code has no data.
       const isHarmless =
-        (isDirectory && name.split('/').length > 2) || /compile-cache|^\/dev\//.test(path);
+        (isDirectory && name.split('/').length > 2) || /compile-cache|^\/(dev|proc)\//.test(path);
       if (mode & 0o077 && !isPublic && !isHarmless)
         leaks.push(`${name} is created with the mode ${mode.toString(8)}`);
     }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readSync } from 'node:fs';
-import { gunzipSync } from 'node:zlib';
+import { constants, inflateRawSync } from 'node:zlib';
 import { S3_KEYS } from '../../../support/s3-server.js';
 
 /** 32 letters and digits that occur nowhere by chance. */
@@ -23,6 +23,9 @@ export type SecretName = keyof typeof PLANTED | 'identity' | 'TLS key';
 
 /** A piece of this length is enough, since an error may quote only a part of its input. */
 const PIECE_BYTES = 12;
+/** Without a name and a time, as Node.js writes it. */
+const GZIP_HEADER = Buffer.from('1f8b080000000000', 'hex');
+const GZIP_HEADER_BYTES = 10;
 const BLOCK = Buffer.alloc(64 * 1024);
 const ZEROS = Buffer.alloc(BLOCK.length);
 
@@ -58,17 +61,21 @@ export class SecretSearch {
     this.#pattern = new RegExp(escaped.join('|'), 'g');
   }
 
-  in(content: Buffer | string): SecretName[] {
-    const found = content.toString('latin1').match(this.#pattern) ?? [];
+  in(content: Buffer): SecretName[] {
+    const texts = [content, ...unpacked(content)].map((bytes) => bytes.toString('latin1'));
+    const found = texts.flatMap((text) => text.match(this.#pattern) ?? []);
     return [...new Set(found.flatMap((form) => this.#names.get(form) ?? []))];
   }
+}
 
-  inFile(path: string): SecretName[] {
-    const content = writtenPart(path);
-    const isGzip = content[0] === 0x1f && content[1] === 0x8b;
-    // A killed command leaves a file without its end.
-    return this.in(isGzip ? gunzipSync(content, { finishFlush: 2 }) : content);
-  }
+/** Returns what a file or a request has in gzip. A killed command leaves that without its end. */
+function unpacked(content: Buffer): Buffer[] {
+  const start = content.indexOf(GZIP_HEADER);
+  if (start < 0) return [];
+  // Raw, since other bytes may follow, which gunzip would refuse.
+  const deflated = content.subarray(start + GZIP_HEADER_BYTES);
+  const part = inflateRawSync(deflated, { finishFlush: constants.Z_SYNC_FLUSH });
+  return [part, ...unpacked(deflated)];
 }
 
 /** Reads a file from a position. Of a WAL, it leaves out the 64 MB of zeros that follow the entries. */

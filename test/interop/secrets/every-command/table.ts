@@ -72,7 +72,8 @@ const STORE = 'IN/store --identity=IN/age.key';
 const LOCKED = 'IN/locked --passphrase-file=IN/passphrase';
 const BUCKET = 'BUCKET --identity=IN/age.key';
 const NEW = PLANTED['new password'];
-const LISTENING = '--listen-client-urls=http://FREE --advertise-client-urls=http://127.0.0.1:1';
+const LISTENING =
+  '--listen-client-urls=http://FREE --advertise-client-urls=http://FREE --listen-peer-urls=http://FREE';
 const SERVING = /ready to serve|[Ss]erving/;
 
 type More = Partial<Row>;
@@ -94,9 +95,9 @@ const DIFFERS: More = { exitCode: 1 };
 const PROCESS: More = { needsProcess: true };
 
 export const TABLE: readonly Row[] = [
-  online('get', SECRETS),
+  online('get', DB),
   online('get', `${SECRETS} ${AT_REST} -w=k8s`, { formats: [] }),
-  offline('get', `${SECRETS} --from=${STORE}`),
+  offline('get', `${DB} --from=${STORE}`),
   online('watch', `${SECRETS} --rev=REV --prev-kv`, {
     stopAt: /secrets|c2Vjcm|L3JlZ2lz|Secret|k8s/,
   }),
@@ -120,7 +121,10 @@ export const TABLE: readonly Row[] = [
   online('history', `${SECRETS} --start-rev=REV --summary`),
   offline('history', `${SECRETS} --from=IN/data --fields ${AT_REST}`),
   offline('history', `${SECRETS} --from=${STORE} --actions`),
-  offline('history', `${SECRETS} --rev=2.. --endpoints=BUSY`, { ...ONCE, temporary: /-past-/ }),
+  offline('history', '/app/ --prefix --rev=2.. --summary --endpoints=BUSY', {
+    ...ONCE,
+    temporary: /-past-/,
+  }),
   online('diff', `--rev=REV ${AT_REST}`, DIFFERS),
   online('diff', '--rev=REV --summary', DIFFERS),
   online('diff', `${SECRETS} --to=OTHER`, DIFFERS),
@@ -151,10 +155,10 @@ export const TABLE: readonly Row[] = [
 
   online('backup run', '--to=OUT/store --recipient=RECIPIENT --metrics-file=OUT/m.prom'),
   online('backup run', '--to=OUT/store --passphrase-file=IN/passphrase', ONCE),
-  online('backup run', '--to=NEW_BUCKET --recipient=RECIPIENT --compression=none'),
-  online('backup run', '--to=- --recipient=RECIPIENT --compression=none', { formats: [] }),
+  online('backup run', '--to=NEW_BUCKET --recipient=RECIPIENT'),
+  online('backup run', '--to=- --recipient=RECIPIENT', { formats: [] }),
   online('backup run', '--to=OUT/store', { copied: 'store', exitCode: 1 }),
-  offline('backup run', '--from=IN/data --to=OUT/store --recipient=RECIPIENT'),
+  offline('backup run', '--from=IN/snapshot.db --to=OUT/store --recipient=RECIPIENT'),
   online('backup follow', '--to=OUT/store --recipient=RECIPIENT --give-up-after=1s', {
     stopAt: /revision/,
   }),
@@ -273,7 +277,7 @@ export const TABLE: readonly Row[] = [
 
   offline(
     'serve',
-    `--data-dir=OUT/data ${LISTENING} --listen-peer-urls=http://FREE --log-level=debug ` +
+    `--data-dir=OUT/data ${LISTENING} --log-level=debug ` +
       '--backup-to=NEW_BUCKET --backup-passphrase-file=IN/passphrase --audit-log=OUT/audit.log',
     { stopAt: SERVING, environment: { ETCD_ROOT_PASSWORD: PLANTED.password } },
   ),
@@ -284,7 +288,7 @@ export const TABLE: readonly Row[] = [
   }),
   offline(
     'serve',
-    `--data-dir=OUT/data ${LISTENING} --listen-peer-urls=http://FREE --log-level=debug ` +
+    `--data-dir=OUT/data ${LISTENING} --log-level=debug ` +
       `--follow=PLAIN --follow-prefix=/app/ --follow-user=root:${PLANTED.password}`,
     { stopAt: SERVING },
   ),

@@ -54,6 +54,7 @@ export async function runTraced(
 ): Promise<Ran & { readonly trace: Trace }> {
   const file = join(directory, 'trace');
   const tracing = ['-f', '-qq', '-y', '--successful-only', '-s4096', `-o${file}`];
+  // The filter makes tracing cheap, but strace hangs if it injects a signal through it.
   const fault = killedAt ? `--inject=${killedAt}:error=EINTR:signal=KILL` : '--seccomp-bpf';
   const program = [process.execPath, binaryPath('etcdkit'), ...argv];
   const line = ['strace', ...tracing, `--trace=${TRACED_CALLS}`, fault, ...program];
@@ -94,7 +95,10 @@ function traceOf(calls: readonly string[], directory: string): Trace {
     };
   });
   const isMade = (pattern: string) =>
-    calls.some((call) => new RegExp(pattern.slice(1)).test(call.replace(/^\d+ +/, '')));
+    calls.some(
+      (call) =>
+        call.includes(directory) && new RegExp(pattern.slice(1)).test(call.replace(/^\d+ +/, '')),
+    );
   const started = calls.filter((call) => /^\d+ +execve\(/.test(call));
   return {
     created,
