@@ -272,7 +272,7 @@ export async function startScene(directory: string, oldRelease: RealRelease) {
         BUSY: busy.etcd.endpoint,
         ENDPOINT: url,
         MEMBER: `${header?.memberId.toString(16)}`,
-        OTHER: toOther.endpoint,
+        OTHER: `http://${toOther.endpoint}`,
         PEER_URL: `http://127.0.0.1:${ports.peer}`,
         PLAIN: etcd.endpoint,
         RECIPIENT: recipient,

@@ -89,7 +89,7 @@ const writer = (command: string, line: string): Row[] =>
   ['--dry-run', '--yes'].map((flag) => online(command, `${line} ${flag}`));
 const surgery = (command: string, line: string): Row =>
   offline(`bbolt surgery ${command}`, `${line} --output=OUT/db`);
-/** Each attempt derives a key from the passphrase, which is slow on purpose. */
+/** For a line without other formats, or a slow one: a passphrase is made to take long. */
 const ONCE: More = { formats: ['json'] };
 const DIFFERS: More = { exitCode: 1 };
 const PROCESS: More = { needsProcess: true };
@@ -103,12 +103,13 @@ export const TABLE: readonly Row[] = [
   }),
   online('txn', '', { stdin: `\nget ${DB}\n\n\n` }),
   ...writer('put', '/app/color red'),
-  ...writer('del', `${SECRETS} --prev-kv`),
-  online('del', `${SECRETS} --save-to=OUT/existing`),
-  online('batch', 'IN/script --results=OUT/existing'),
+  online('del', `${SECRETS} --prev-kv`),
+  online('del', `${SECRETS} --prev-kv --dry-run`, ONCE),
+  online('del', `${SECRETS} --save-to=OUT/undo.jsonl`),
+  online('batch', 'IN/script --results'),
   online('compaction', 'REV'),
   online('wait', DB),
-  online('wait', `${DB} --value=other --timeout=100ms`, { exitCode: 1 }),
+  online('wait', `${DB} --value=other --timeout=100ms`, { exitCode: 124 }),
   online('lock', 'name -- true', PROCESS),
   online('elect', 'name me', { stopAt: /name|bmFtZ/ }),
 
