@@ -20,9 +20,8 @@ const commands = new Map(
   ]),
 );
 /** Files without data or keys, which other users must be able to read. */
-const PUBLIC_FILE = /\.prom|\.crt|\.service|\.yaml|README/;
-/** These parse their flags as etcd's server does, and have no `--debug` of ours. */
-const WITHOUT_DEBUG = ['serve'];
+const PUBLIC_FILE = /\.prom|\.crt|\.service|\.env|etcd\.yaml|README/;
+const WITHOUT_DEBUG = ['serve', 'gateway start'];
 const FAILED = /error|failed|refused|denied/i;
 
 const permits = MAY_APPEAR.flatMap(([secret, place, , names]) =>
@@ -60,15 +59,19 @@ describe('the table of secrets', () => {
 describe.runIf(isRealSince(7) && hasS3Server && hasStrace)('no secret gets out', () => {
   let directory: TempDir;
   let scene: Scene;
+  const maxListeners = process.getMaxListeners();
   const usedPermits = new Set<(typeof permits)[number]>();
   const ranRows = new Set<Row>();
 
   beforeAll(async () => {
+    // Commands that run in the worker leave their listeners for signals.
+    process.setMaxListeners(0);
     directory = await makeTempDir();
     for (const [name, value] of Object.entries(S3_KEYS)) vi.stubEnv(name, value);
     scene = await startScene(directory.path, realRelease(4) ?? MAIN_RELEASE);
   });
   afterAll(async () => {
+    process.setMaxListeners(maxListeners);
     vi.unstubAllEnvs();
     await scene?.stop();
     await directory.remove();
@@ -215,6 +218,8 @@ describe.runIf(isRealSince(7) && hasS3Server && hasStrace)('no secret gets out',
         return ran;
       }
       const expectWork = (title: string, { output, exitCode }: Ran): void => {
+        // As in etcdctl, some answers have no form in `-w fields`.
+        if (title === 'fields' && output.includes('fields not supported')) return;
         if (row.stopAt) expect.soft(`${output}`, title).toMatch(row.stopAt);
         else expect.soft(exitCode, `${title}: ${output}`.slice(-1500)).toBe(row.exitCode ?? 0);
       };

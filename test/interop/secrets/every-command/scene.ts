@@ -197,8 +197,8 @@ export async function startScene(directory: string, oldRelease: RealRelease) {
     startLongHistory(MAIN_RELEASE, 1),
     startS3Server(),
   ]);
-  const [toOther, toBucket] = await Promise.all([other.ports.client, s3.port].map(startRecorder));
-  if (toOther === undefined || toBucket === undefined) throw new Error('a recorder is missing');
+  const toOther = await startRecorder(other.ports.client);
+  const toBucket = await startRecorder(s3.port);
   const bucket = `s3://backups/NAME?endpoint=http://${toBucket.endpoint}`;
   const anonymous = new Client({ endpoints: [etcd.endpoint] });
   const otherClient = new Client({ endpoints: [other.endpoint] });
@@ -234,6 +234,7 @@ export async function startScene(directory: string, oldRelease: RealRelease) {
     const gone = [`${SECRETS}gone`, '--rev=3', '-w=jsonl'];
     write('gone.jsonl', await succeed('get', ...gone, ...connection));
   });
+  await succeed('snapshot', 'restore', at('snapshot.db'), `--data-dir=${at('own')}`);
   const abandon = ['bbolt', 'surgery', 'freelist', 'abandon', at('data/member/snap/db')];
   await succeed(...abandon, `--output=${at('abandoned.db')}`);
   const damaged = join(directory, 'damaged');

@@ -101,7 +101,8 @@ function traceOf(calls: readonly string[], directory: string): Trace {
     );
   const started = calls.filter((call) => /^\d+ +execve\(/.test(call));
   return {
-    created,
+    // A later call that may create a file only opens it.
+    created: created.filter(({ path }, at) => at === created.findIndex((it) => it.path === path)),
     children: started.slice(1).join('\n'),
     halfway: [FINISHING_CALLS, UNLINKING_CALLS].find(isMade),
   };
