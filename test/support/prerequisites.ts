@@ -6,6 +6,7 @@ import { hasGcsServer } from './cloud-servers.js';
 import { canMakeNamespaces, canRunContainers } from './container-tools.js';
 import { EARLIER_COMMIT, hasEarlierCommit } from './earlier-build.js';
 import { hasKubernetes, missingKubernetesPrograms } from './kubernetes-programs.js';
+import { canBeOtherUser } from './other-user.js';
 import { hasPatroni } from './patroni-programs.js';
 import { raftScenarios } from './raft-scenarios.js';
 import { missingMinors } from './real-programs.js';
@@ -80,6 +81,8 @@ function missingServers(): string[] {
     notes.push('tests of the archive and the image: they need buildah, ip, and root with mounts');
   }
   if (!canMakeNamespaces()) notes.push('tests of whole nodes: they need ip, and root with mounts');
+  if (!canBeOtherUser)
+    notes.push('tests with another user of the machine: they need root on Linux');
   if (!hasEarlierCommit()) notes.push(`the rolling upgrade: this clone lacks ${EARLIER_COMMIT}`);
   if (!hasChromium) notes.push('tests of the page in a browser: there is no chromium');
   if (!hasS3Server) notes.push('tests with an S3 server: there is no Go 1.24 or later');

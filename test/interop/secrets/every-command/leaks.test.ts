@@ -64,7 +64,7 @@ describe.runIf(isRealSince(7) && hasS3Server && hasStrace)('no secret gets out',
   const ranRows = new Set<Row>();
 
   beforeAll(async () => {
-    // Commands that run in the worker leave their listeners for signals.
+    // Some commands listen for signals until their process ends, which here is the worker.
     process.setMaxListeners(0);
     directory = await makeTempDir();
     for (const [name, value] of Object.entries(S3_KEYS)) vi.stubEnv(name, value);
