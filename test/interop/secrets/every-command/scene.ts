@@ -234,7 +234,13 @@ export async function startScene(directory: string, oldRelease: RealRelease) {
     const gone = [`${SECRETS}gone`, '--rev=3', '-w=jsonl'];
     write('gone.jsonl', await succeed('get', ...gone, ...connection));
   });
-  await succeed('snapshot', 'restore', at('snapshot.db'), `--data-dir=${at('own')}`);
+  await succeed(
+    'snapshot',
+    'restore',
+    at('snapshot.db'),
+    `--data-dir=${at('own')}`,
+    '--format=etcdkit',
+  );
   const abandon = ['bbolt', 'surgery', 'freelist', 'abandon', at('data/member/snap/db')];
   await succeed(...abandon, `--output=${at('abandoned.db')}`);
   const damaged = join(directory, 'damaged');

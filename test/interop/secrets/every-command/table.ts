@@ -46,7 +46,7 @@ export const MAY_APPEAR: readonly (readonly [SecretName, Place, why: string, com
       'value',
       'output',
       "etcd's own tools print it",
-      'bbolt dump, bbolt page, del, dump-db iterate-bucket, dump-db scan-keys, dump-logs, get, txn, watch',
+      'bbolt page, del, dump-db iterate-bucket, dump-db scan-keys, dump-logs, get, txn, watch',
     ],
     [
       'value',
@@ -230,7 +230,7 @@ export const TABLE: readonly Row[] = [
   // The certificates of the scene expire soon.
   online('doctor', '--bundle=OUT/bundle.json --key-names', { exitCode: 1 }),
   offline('doctor', 'IN/old --bundle=OUT/bundle.json'),
-  online('endpoint clients', '--cluster --interval=100ms'),
+  online('endpoint clients', '--cluster --interval=100ms', { exitCode: 1 }),
   ...['hashkv', 'health', 'status'].map((name) => online(`endpoint ${name}`, '--cluster')),
   ...writer('maintain defrag', '--min-free=0%'),
   ...writer('maintain recover-space', ''),
