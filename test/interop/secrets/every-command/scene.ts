@@ -252,6 +252,7 @@ export async function startScene(directory: string, oldRelease: RealRelease) {
   const tlsKey = `${readFileSync(client.keyFile, 'utf8').split('\n')[1]}`.slice(12, 48);
   let planted = { earlier: 0, latest: 0 };
   return {
+    directory,
     inputs,
     damaged,
     connection,

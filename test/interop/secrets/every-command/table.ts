@@ -30,6 +30,8 @@ export interface Row {
   readonly formats?: readonly string[];
 }
 
+export const isDryRun = ({ line }: Row): boolean => line.includes('--dry-run');
+
 export type Place =
   | 'output'
   | 'files'

@@ -17,12 +17,16 @@ const FINISHING_CALLS = '/^(rename|link|rmdir)';
 const UNLINKING_CALLS = '/^unlink';
 const TRACED_CALLS = `execve,/^(open|creat|mkdir),${FINISHING_CALLS},${UNLINKING_CALLS}`;
 
+const SILENCE_MILLIS = 1000;
+
 export interface Invocation {
   readonly argv: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
   readonly stdin: string;
   /** The program gets SIGTERM when its output matches. */
   readonly stopAt?: RegExp | undefined;
+  /** Whether such a program may never get that far. It then gets SIGTERM when it falls silent. */
+  readonly mayFail?: boolean | undefined;
 }
 
 export interface Ran {
@@ -48,7 +52,7 @@ export interface Trace {
  * would clean up after the others, as when a whole container is killed.
  */
 export async function runTraced(
-  { argv, environment, stdin, stopAt }: Invocation,
+  { argv, environment, stdin, stopAt, mayFail }: Invocation,
   directory: string,
   killedAt?: string,
 ): Promise<Ran & { readonly trace: Trace }> {
@@ -65,19 +69,30 @@ export async function runTraced(
   });
   // With an output file, strace ignores SIGTERM.
   const signal = (name: NodeJS.Signals) => process.kill(-Number(child.pid), name);
-  const deadline = setTimeout(signal, PATIENCE_MILLIS, 'SIGKILL');
-  let output = Buffer.alloc(0);
+  let [output, isStopped] = [Buffer.alloc(0), false];
+  const stop = (): void => {
+    if (!isStopped && child.exitCode === null) signal('SIGTERM');
+    isStopped = true;
+  };
+  let silence: NodeJS.Timeout | undefined;
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (chunk: Buffer) => {
-      const wasStopped = stopAt?.test(`${output}`);
       output = Buffer.concat([output, chunk]);
-      if (!wasStopped && stopAt?.test(`${output}`) && child.exitCode === null) signal('SIGTERM');
+      clearTimeout(silence);
+      if (stopAt?.test(`${output}`)) stop();
+      else if (stopAt && mayFail) silence = setTimeout(stop, SILENCE_MILLIS);
     });
   }
+  let hangs = false;
+  const deadline = setTimeout(() => {
+    hangs = true;
+    signal('SIGKILL');
+  }, PATIENCE_MILLIS);
   // A program that does not read its stdin may end before everything is written.
   child.stdin.on('error', () => child.stdin.destroy()).end(stdin);
   const [exitCode] = await once(child, 'close');
-  clearTimeout(deadline);
+  for (const timer of [deadline, silence]) clearTimeout(timer);
+  if (hangs) throw new Error(`${argv.join(' ')} does not end: ${output}`);
   const calls = readFileSync(file, 'latin1').split('\n');
   rmSync(file);
   return { output, exitCode: exitCode ?? undefined, trace: traceOf(calls, directory) };
