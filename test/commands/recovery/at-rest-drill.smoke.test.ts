@@ -52,7 +52,7 @@ describe.skipIf(IS_WINDOWS)('a drill of Kubernetes', () => {
     const { store, secret, backUp, backUpNode, verify } = await controlPlane();
     await secret('db', 'key2');
     await backUpNode();
-    await backUp();
+    await backUp('--without-encryption');
     expect((await verify('--drill')).exitCode).toBe(1);
     expect((await run(`backup verify ${store} --drill`)).exitCode).toBe(3);
     expect(await succeed(`backup list ${store}`)).toContain('drill failed');

@@ -3,6 +3,7 @@ import { createServer as createHttpServer, type RequestListener } from 'node:htt
 import { createServer as createHttpsServer } from 'node:https';
 import { createServer, type Server, type Socket } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
+import { Secret } from '../../../src/base/secret.js';
 import { PortSurvey, type SurveyOptions } from '../../../src/tools/doctor/collect/port-survey.js';
 import { TestAuthority } from '../../support/certificates.js';
 import { freePort, listenOnLoopback } from '../../support/loopback.js';
@@ -74,7 +75,7 @@ it.each(['TLSv1.2', 'TLSv1.3'] as const)(
     const url = `https://${await listen(server)}`;
     const refused = { state: 'open', isTls: true, certificate: { issuer: 'CN=ca' } };
     expect(await ask(url)).toMatchObject(refused);
-    const identity = { file: 'etcd.yaml', cert, key, ca };
+    const identity = { file: 'etcd.yaml', cert, secretKey: new Secret(key), ca };
     expect(await ask(url, { identity })).toMatchObject({ state: 'etcd', flaw: undefined });
     // A member's peer certificate is for peer ports only.
     expect(await ask(url, { identity }, 'client')).toMatchObject(refused);

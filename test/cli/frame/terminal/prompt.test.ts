@@ -1,6 +1,7 @@
 import { PassThrough, Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { revealText } from '../../../../src/base/flags/secret-flags.js';
 import { askSecret, readLine } from '../../../../src/cli/frame/terminal/prompt.js';
 import type { Terminal } from '../../../../src/cli/frame/terminal/terminal.js';
 
@@ -23,18 +24,18 @@ function terminalWith(stdin: Readable): { terminal: Terminal; said: () => string
 describe('a prompt', () => {
   it('reads one line and leaves the remaining input for the next prompt', async () => {
     const { terminal, said } = terminalWith(Readable.from(['one\r\n  two  \nthree']));
-    expect(await askSecret(terminal, 'First: ')).toBe('one');
-    expect(await askSecret(terminal, 'Second: ')).toBe('two');
-    expect(await askSecret(terminal, 'Third: ')).toBe('three');
-    expect(await askSecret(terminal, 'Fourth: ')).toBe('');
+    expect(revealText(await askSecret(terminal, 'First: '))).toBe('one');
+    expect(revealText(await askSecret(terminal, 'Second: '))).toBe('two');
+    expect(revealText(await askSecret(terminal, 'Third: '))).toBe('three');
+    expect(revealText(await askSecret(terminal, 'Fourth: '))).toBe('');
     expect(said()).toBe('First: \nSecond: \nThird: \nFourth: \n');
   });
 
   it('reads passwords from a file that PowerShell has written', async () => {
     const file = Buffer.from('\ufeffgrün\r\ntwo\r\n', 'utf16le');
     const { terminal } = terminalWith(Readable.from([file], { objectMode: false }));
-    expect(await askSecret(terminal, '')).toBe('grün');
-    expect(await askSecret(terminal, '')).toBe('two');
+    expect(revealText(await askSecret(terminal, ''))).toBe('grün');
+    expect(revealText(await askSecret(terminal, ''))).toBe('two');
   });
 
   it('waits for a line that arrives in parts', async () => {
