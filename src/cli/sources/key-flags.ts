@@ -71,6 +71,7 @@ export async function encryptionKeysOf(
     encryptionKeys(fs, {
       recipients: flags.recipient,
       recipientsFile: flags['recipients-file'],
+      environment: terminal.environment,
       passphraseFile: flags['passphrase-file'],
       passphrase: terminal.environment[PASSPHRASE_VARIABLE],
     }),

@@ -1,20 +1,25 @@
 import type { Clock } from '../../base/platform/time/clock.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { EncryptionKeys } from '../encryption/encryption-keys.js';
-import type { BackupStore, StoredFile } from '../stores/store.js';
+import { type BackupStore, type StoredFile, StoreError } from '../stores/store.js';
 import { isInFuture } from './backup-order.js';
+import { readManifest } from './catalog.js';
+import { ManifestError } from './manifest.js';
 import { millisOfName, NAME_TIME } from './segments/segment.js';
 
 /*
  * Keeps unencrypted data out of a store of encrypted backups, where it usually means that a flag was
- * lost. The latest backup decides, so one that is unencrypted on purpose turns the store back. Only
- * the names of files count: a manifest may be damaged, or withheld from a job that only writes.
+ * lost. The latest backup decides, so one that is unencrypted on purpose turns the store back. The
+ * names of files suffice: a manifest may be damaged, or withheld from a job that only writes.
  */
 
 /** A file with data of a backup: its snapshot, its changes or a node's files. */
 const DATA_FILE = new RegExp(`^(${NAME_TIME})\\..*\\.(?:gz|zst|age)$`);
 /** A snapshot that a script has encrypted, as `backup run --to -` does. Its name tells no date. */
 const LOOSE_SNAPSHOT = /\.db(?:\.gz|\.zst)?\.age$/;
+
+/** These releases stored an unencrypted backup among encrypted ones without being asked to. */
+const NEVER_REFUSED = /^etcdkit 0\.[12]\./;
 
 /** How a writer wants its backups to be protected. */
 export interface Protection {
@@ -38,15 +43,15 @@ export class MissingEncryptionError extends ToolError {
  * @param files the listing of the store
  * @throws MissingEncryptionError
  */
-export function requireEncryption(
+export async function requireEncryption(
   writer: Protection & { readonly store: BackupStore },
   files: readonly StoredFile[],
   clock: Clock,
-): void {
+): Promise<void> {
   if (writer.keys !== undefined || writer.withoutEncryption) return;
   const data = files.flatMap(({ name }) => {
     const backup = DATA_FILE.exec(name)?.[1];
-    return backup === undefined ? [] : [{ name, millis: millisOfName(backup) }];
+    return backup === undefined ? [] : [{ name, backup, millis: millisOfName(backup) }];
   });
   // A date in the future is from a wrong clock, there or here, so either may be the latest backup.
   const latest = [
@@ -59,4 +64,16 @@ export function requireEncryption(
       : latest.find((file) => file?.name.endsWith('.age'));
   if (encrypted !== undefined)
     throw new MissingEncryptionError(writer.store.locate(encrypted.name));
+  const [earlier, last] = [data.findLast(({ name }) => name.endsWith('.age')), data.at(-1)];
+  if (earlier && last && (await mayBeAccident(writer.store, last.backup)))
+    throw new MissingEncryptionError(writer.store.locate(earlier.name));
+}
+
+async function mayBeAccident(store: BackupStore, backup: string): Promise<boolean> {
+  try {
+    return NEVER_REFUSED.test((await readManifest(store, backup)).createdBy);
+  } catch (error) {
+    if (error instanceof ManifestError || error instanceof StoreError) return false;
+    throw error;
+  }
 }

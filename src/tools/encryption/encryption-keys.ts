@@ -56,7 +56,16 @@ export interface EncryptionSettings {
   readonly passphraseFile: string;
   /** The passphrase from an environment variable. It is used only if no other field is set. */
   readonly passphrase: string | undefined;
+  /** Is searched for a misspelt variable, if there is no key. */
+  readonly environment?: Readonly<Record<string, string | undefined>>;
 }
+
+/**
+ * Variables that are meant to encrypt a backup, and do not. `ETCD_BACKUP_PASSWORD` is not among them,
+ * because a script may keep its login there.
+ */
+const MEANT_AS_KEY =
+  /^ETCD(?:KIT_(?:BACKUP_PASS|PASSPHRA|(?:BACKUP_)?RECIPIENT)|(?:CTL)?_BACKUP_(?:PASSPHRA|RECIPIENT))/;
 
 /**
  * Returns the keys for new backups; undefined if they are not to be encrypted.
@@ -89,7 +98,15 @@ export async function encryptionKeys(
       'ETCDKIT_BACKUP_PASSPHRASE is empty: set it, or unset it for a backup that is not encrypted',
     );
   }
-  return passphrase === undefined ? undefined : { passphrase: new Secret(passphrase) };
+  if (passphrase !== undefined) return { passphrase: new Secret(passphrase) };
+  const { environment = {} } = settings;
+  const meant = Object.keys(environment).find(
+    (name) => MEANT_AS_KEY.test(name) && environment[name],
+  );
+  if (meant === undefined) return undefined;
+  throw new BackupKeyError(
+    `${meant} is set, but does not encrypt this backup: use ETCDKIT_BACKUP_PASSPHRASE or a flag for the key, or unset it for a backup that is not encrypted`,
+  );
 }
 
 export function isSshRecipient(text: string): boolean {

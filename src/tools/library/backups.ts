@@ -3,6 +3,7 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { ToolError } from '../../base/tool-error.js';
+import { unknownOptions } from '../../base/unknown-options.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import { isPlain, withTlsFiles } from '../../client/tls-files.js';
 import { COMPRESSIONS } from '../archives/compression-kind.js';
@@ -35,6 +36,17 @@ export interface BackupOptions extends OperationOptions, Pick<BackupAccess, 'onN
   readonly withoutV2Keys?: boolean | undefined;
 }
 
+const BACKUP_OPTIONS: readonly (keyof BackupOptions)[] = [
+  'compression',
+  'recipients',
+  'passphrase',
+  'withoutEncryption',
+  'withoutV2Keys',
+  'signal',
+  'onProgress',
+  'onNotice',
+];
+
 export interface Backup {
   readonly name: string;
   /** The path or URL of the backup's file. */
@@ -56,6 +68,9 @@ export async function makeBackup(
   to: string,
   options: BackupOptions = {},
 ): Promise<Backup> {
+  // A key under a wrong name would leave the backup unencrypted.
+  const [unknown] = unknownOptions('makeBackup has no option', options, BACKUP_OPTIONS);
+  if (unknown !== undefined) throw new TypeError(unknown);
   const { recipients, passphrase, onNotice, signal = new AbortController().signal } = options;
   // An empty value usually comes from an environment variable that is not set. It is refused, so
   // that the backup is not silently left unencrypted or put in the wrong place.

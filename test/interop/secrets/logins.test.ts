@@ -153,7 +153,7 @@ describeReleases('a login', ['main'], (release) => {
 
     const { stderr } = await run('get /a --context=guarded', { ETCDCTL_USER });
     expect(stderr).toContain('a context takes no login from ETCDCTL_USER');
-    await succeeds(suggested(stderr).replace('USER', 'root:its-own'));
+    await succeeds(suggested(stderr).replace('USER:PASSWORD', 'root:its-own'));
     await succeeds('get /a --context=guarded', { ETCDCTL_USER });
   });
 
@@ -202,6 +202,27 @@ describeReleases('a login', ['main'], (release) => {
     await succeeds(`get /a --from=${prod.endpoint} ${ROOT}`, { ETCDCTL_ENDPOINTS: other.endpoint });
   });
 
+  it('of variables is replaced by following the advice', async () => {
+    const { run, succeeds } = await userWith(`named --endpoints=${prod.endpoint} --user=root`);
+    const ETCDCTL_PASSWORD = PASSWORD;
+    const lone = await run('get /a --context=named', { ETCDCTL_PASSWORD });
+    expect(lone.stderr).toContain('add --user, for whom that password then counts');
+    await succeeds('get /a --context=named --user=root', { ETCDCTL_PASSWORD });
+    const both = await run('get /a --context=named', { ETCDCTL_USER: 'root', ETCDCTL_PASSWORD });
+    expect(both.stderr).toContain('unset ETCDCTL_USER, and give --user');
+    await succeeds(suggested(both.stderr).replace('USER:PASSWORD', `root:${PASSWORD}`));
+    await succeeds('get /a --context=named', { ETCDCTL_USER: 'root', ETCDCTL_PASSWORD });
+  });
+
+  it("reaches a member by doctor's advice, when the context's endpoint is down", async () => {
+    const down = `127.0.0.1:${await freePort()}`;
+    const { run } = await userWith(`lost --endpoints=${down} ${ROOT}`);
+    const first = await run(`doctor ${prod.endpoint} --context=lost`);
+    const advice = /Log in as root.*\n +etcdkit (.*)/.exec(first.stdout)?.[1];
+    const second = await run(`${advice}`, { ETCDCTL_PASSWORD: PASSWORD });
+    expect(second.stdout, second.stderr).toMatch(/ok +quorum/);
+  });
+
   it('is asked for, if the second cluster needs one', async () => {
     const { HOME, run, succeeds } = await admin();
     await succeeds(`backup run --context=prod --to=${HOME}/store`);
@@ -219,7 +240,7 @@ describeReleases('a login', ['main'], (release) => {
         .soft([code > 0, advice], stderr)
         .toEqual([true, expect.stringMatching(/^context set/)]);
     }
-    await succeeds(advice.replace('NAME', 'second').replace('USER', 'root:its-own'));
+    await succeeds(advice.replace('NAME', 'second').replace('USER:PASSWORD', 'root:its-own'));
     await succeeds('cp /a /b --context=prod --to=context:second');
   });
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { isPrivateLine } from '../../../src/cli/frame/batch/prompt-history.js';
 import { Client, parseServerConfig, SERVICES } from '../../../src/index.js';
 import { binaryPath } from '../../support/binary.js';
 import { TestAuthority } from '../../support/certificates.js';
@@ -85,6 +86,12 @@ describeReleases('passwords and tokens', [4], (release) => {
     }
     for (const typo of [`-password=${PASSWORD}`, `-uroot:${PASSWORD}`, `---password=${PASSWORD}`])
       expectNone((await run(`get /a ${typo}`)).output, typo);
+    for (const typo of [`--passphrase ${PASSWORD}`, `--passphrase=${PASSWORD}`]) {
+      expectNone((await run(`backup run --to=store ${typo}`)).output, typo);
+      expect(isPrivateLine(`backup list store ${typo}`)).toBe(true);
+    }
+    expect((await run('backup run --to=s --pasphrase-file key')).output).toContain('-file key');
+    expect(isPrivateLine('backup list store --passphrase-file key')).toBe(false);
     expectNone((await run(`usr add bob --new-user-password ${PASSWORD}`)).output, 'usr add');
     // The suggested line asks for the password.
     const { output } = await run(`ls ./some.db ${flags} ${logins[0]}`);

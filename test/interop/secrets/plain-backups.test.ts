@@ -2,7 +2,9 @@ import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { amendManifest } from '../../../src/tools/backup/catalog.js';
 import { makeBackup } from '../../../src/tools/library/backups.js';
+import { openStoreForWriting } from '../../../src/tools/stores/open-store.js';
 import { PATIENT_COMMAND } from '../../support/patience.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../../support/real-etcd.js';
 import { runLine } from '../../support/run-command.js';
@@ -79,6 +81,38 @@ describe.skipIf(!hasRealEtcd)('a store of encrypted backups', () => {
     expect(await kit(argv, environment)).toMatchObject({ exitCode: 0, stderr: '' });
     expect(await backUp(store)).toMatchObject({ exitCode: 0, stderr: '' });
     expect(await plainFiles(store)).toHaveLength(2);
+  });
+
+  it('stays one after a plain backup of 0.2.0, which nobody may have asked for', async () => {
+    const store = await encryptedStore();
+    await backUp(store, '--without-encryption');
+    const name = `${(await plainFiles(store))[0]}`.replace('.db.gz', '');
+    await amendManifest(await openStoreForWriting(store), name, { createdBy: 'etcdkit 0.2.0' });
+    expect((await backUp(store)).exitCode).toBe(128);
+    expect((await backUp(store, '--without-encryption')).exitCode).toBe(0);
+    expect((await backUp(store)).exitCode).toBe(0);
+  });
+
+  it('is not begun in plain text by a key under a wrong name', async () => {
+    const store = await tempDir();
+    const argv = ['backup', 'run', `--to=${store}`, ...access()];
+    for (const name of ['ETCD_BACKUP_PASSPHRASE', 'ETCDKIT_BACKUP_PASSPHRAZE']) {
+      const { exitCode, stderr } = await kit(argv, { [name]: 'hunter2' });
+      expect([exitCode, stderr.includes(name), stderr.includes('hunter2')]).toEqual([
+        128,
+        true,
+        false,
+      ]);
+    }
+    const misnamed = { recipient } as never;
+    await expect(makeBackup({ endpoints: [etcd.endpoint] }, store, misnamed)).rejects.toThrow(
+      'makeBackup has no option "recipient"; did you mean "recipients"?',
+    );
+    expect(await readdir(store)).toEqual([]);
+    const ofScript = { ETCD_BACKUP_DIR: store, ETCD_BACKUP_PASSWORD: 'of a login' };
+    expect((await kit(argv, ofScript)).exitCode).toBe(0);
+    const withKey = [...argv, `--recipient=${recipient}`];
+    expect((await kit(withKey, { ETCD_BACKUP_PASSPHRASE: 'other' })).exitCode).toBe(0);
   });
 
   it('is not one in which only another file is encrypted', async () => {

@@ -28,6 +28,8 @@ const MAX_LINE_LENGTH = 4_096;
 const SECRETS = [
   // --password, --auth-jwt-token
   /(^|\s)-\S*(pas+w|token)/i,
+  // --passphrase, which is meant as the secret itself
+  /(^|\s)-\S*pas+phrase[=\s]/i,
   // --user NAME:PASSWORD and -u NAME:PASSWORD
   /(^|\s)-\S*use?r[=\s]+('[^']*|"[^"]*|\S*):/,
   /(^|\s)-u.*:/,

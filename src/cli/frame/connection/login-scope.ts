@@ -95,13 +95,20 @@ export function dropVariableLogin(
  */
 
 const LOGIN_FLAGS = '--user, or --cert and --key';
+const STORED_LOGIN = '--user=USER:PASSWORD';
 
 export function adviceForVariables(variables: readonly string[], context: string): string {
-  return `a context takes no login from ${variables.join(' or ')}; give ${LOGIN_FLAGS}, or store them:\n  etcdkit context set ${context} --user=USER`;
+  // A flag and its variable must not both be set.
+  const conflicting = variables.filter((name) => name !== variableOf('password'));
+  const remedy =
+    conflicting.length === 0
+      ? 'add --user, for whom that password then counts'
+      : `unset ${conflicting.join(' and ')}, and give ${LOGIN_FLAGS}`;
+  return `a context takes no login from ${variables.join(' or ')}; ${remedy}. Or store the login:\n  etcdkit context set ${context} ${STORED_LOGIN}`;
 }
 
 export function adviceForContext(context: string): string {
-  return `context:${context} gets only the login that it stores. If it needs ${LOGIN_FLAGS}:\n  etcdkit context set ${context} --user=USER`;
+  return `context:${context} gets only the login that it stores. If it needs ${LOGIN_FLAGS}:\n  etcdkit context set ${context} ${STORED_LOGIN}`;
 }
 
 export function adviceForEndpoints(endpoints: readonly string[], cluster: string): string {
@@ -110,7 +117,7 @@ export function adviceForEndpoints(endpoints: readonly string[], cluster: string
 
 export function adviceForSecond(endpoints: readonly string[]): string {
   const flag = shellWord(`--endpoints=${shown(endpoints)}`);
-  return `${shown(endpoints)} does not get the login of another cluster. If it needs ${LOGIN_FLAGS}, store them, and write context:NAME in place of the address:\n  etcdkit context set NAME ${flag} --user=USER`;
+  return `${shown(endpoints)} does not get the login of another cluster. If it needs ${LOGIN_FLAGS}, store them, and write context:NAME in place of the address:\n  etcdkit context set NAME ${flag} ${STORED_LOGIN}`;
 }
 
 function shown(endpoints: readonly string[]): string {

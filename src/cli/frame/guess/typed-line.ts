@@ -42,6 +42,8 @@ interface Reading {
 
 /** The shortest beginning of a flag's name that stands for the flag. */
 const MIN_ABBREVIATION = 3;
+/** Is in the names of the flags whose files hold a secret. */
+const SECRET_NAME = /passphrase|token|login/;
 
 /**
  * Separates the words of a line from its flags, and corrects the flags. Which flags take a value
@@ -161,7 +163,11 @@ class TypedLineReader {
     // one. The own flags are declared last, so the list is reversed before it is sorted.
     const names = Object.keys(this.#flags).filter((name) => distanceTo(name) < Infinity);
     const [name] = names.reverse().sort((left, right) => distanceTo(left) - distanceTo(right));
-    return name === undefined ? undefined : this.#reading(name, `--${name}`);
+    if (name === undefined) return undefined;
+    const reading = this.#reading(name, `--${name}`);
+    // The value of `--passphrase` is the secret itself, and not a file that has it.
+    const isContent = name.endsWith('-file') && !typed.includes('-f') && SECRET_NAME.test(name);
+    return isContent ? { ...reading, record: () => reading.record('FILE') } : reading;
   }
 
   #reading(name: string, spelling: string): Reading {

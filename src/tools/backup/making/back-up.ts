@@ -134,7 +134,7 @@ async function open(run: BackupRequest): Promise<OpenRun> {
 /** A store that fails now is left to the backups, which are retried. */
 async function requirePlainStore(run: OpenRun): Promise<void> {
   const files = await run.store.list().catch(unlessRefused);
-  requireEncryption(run, files ?? [], nodeClock);
+  await requireEncryption(run, files ?? [], nodeClock);
 }
 
 function backUpFromOrigin(run: OpenRun, signal: AbortSignal, due?: number): Promise<BackupResult> {

@@ -85,6 +85,7 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
     recipientsFile,
     passphraseFile,
     passphrase: nodeEnvironment.ETCDKIT_BACKUP_PASSPHRASE,
+    environment: nodeEnvironment,
   });
   const onEvent = (event: BackupEvent): void => {
     if (event.kind === 'saved') {

@@ -53,7 +53,7 @@ export interface RunBackupOptions extends StoreSnapshotOptions, Protection {
 export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   const { fs, clock, source, store, temporaryPath, signal, imported, earlier = [] } = options;
   const files = await store.list();
-  requireEncryption(options, files, clock);
+  await requireEncryption(options, files, clock);
   const keyIds = await new OwnKeys(store, options.keys).ids(earlier.map((each) => each.manifest));
   // Both clocks are read together, because the start plus the duration must give the end.
   const [startedWallMillis, startedMillis] = [

@@ -94,7 +94,8 @@ export async function restore(
   given: RestoreOptions,
 ): Promise<RestoredData> {
   const { path, backup, isDisposable } = input;
-  if (!given.allowsOtherUsers)
+  // Whoever turns authentication off has given up the state's users.
+  if (!given.allowsOtherUsers && !given.disablesAuth)
     requireNoShortfall(backup?.usersShortfalls ?? [], 'nothing was restored');
   const target =
     destination.kind === 'member' ? await withRecordedMembers(input, destination) : undefined;

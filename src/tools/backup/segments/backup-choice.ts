@@ -507,7 +507,7 @@ export class BackupChoice {
     const { clock, store } = this.#options;
     this.#searchedMillis = clock.monotonicMillis();
     const inventory = await readInventory(store, { index, nowMillis: clock.wallMillis() });
-    requireEncryption(this.#options, inventory.files, clock);
+    await requireEncryption(this.#options, inventory.files, clock);
     this.#listed = inventory.entries.map(({ name }) => name);
     return inventory;
   }

@@ -171,7 +171,10 @@ function refusedCall(facts: Facts, endpoint: string, problem: string): DraftVerd
   };
   if (NEEDS_LOGIN.test(problem)) {
     const flags = facts.connectionFlags.filter((flag) => !flag.startsWith('--user='));
-    const command = commandLine(['etcdkit', 'doctor', endpoint, ...flags, '--user=root']);
+    // Beside a context, an argument is a second cluster, which would not get this login.
+    const hasContext = flags.some((flag) => flag.startsWith('--context='));
+    const target = hasContext ? `--endpoints=${endpoint}` : endpoint;
+    const command = commandLine(['etcdkit', 'doctor', target, ...flags, '--user=root']);
     return { ...verdict, next: [{ text: 'Log in as root', command }] };
   }
   return { ...verdict, next: WRONG_LOGIN.test(problem) ? [FORGOTTEN_PASSWORD] : [] };
