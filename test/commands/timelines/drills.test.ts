@@ -140,7 +140,9 @@ it('a check fails if the store shows that its newest changes are missing', async
     kind: 'users',
     revision: await site.revision(),
   });
-  await site.succeed(DRILL);
+  // The mark also says that the users have changed since the full backup, which stops a restore.
+  expect((await site.run(DRILL)).exitCode).toBe(7);
+  await site.succeed('backup verify STORE');
   for (const { file } of chain?.stored ?? []) await store.remove(file);
   const missing = expect.stringContaining('the newest changes are missing');
   expect(await site.run(DRILL)).toMatchObject({ exitCode: 1, stdout: missing });

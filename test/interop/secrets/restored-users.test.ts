@@ -168,7 +168,7 @@ describeReleases('the users of a state after the last full backup', ['main', 4],
     ]) {
       expect(await kit(...argv), argv.join(' ')).toMatchObject({
         exitCode: 7,
-        stderr: expect.stringContaining('may have been different at revision'),
+        stderr: expect.stringContaining('may have been different'),
       });
     }
     for (const argv of [

@@ -27,7 +27,8 @@ export function usersShortfalls(
 ): Shortfall[] {
   const isUnclear = !isRevisionNamed && revision === chosen.usersChangedAt;
   if (!isUnclear && hasOwnUsers(history, chosen, revision)) return [];
-  const text = `the backup has the users, roles and passwords as of ${chosen.manifest.startedAt}, and they may have been different at revision ${revision}`;
+  const when = isUnclear ? `after the write of revision ${revision}` : `at revision ${revision}`;
+  const text = `the backup has the users, roles and passwords as of ${chosen.manifest.startedAt}, and they may have been different ${when}`;
   const safe = revisionFlags(chosen, nearestSafeRevision(history, chosen, revision));
   const hint = `${safe} gives the nearest state whose users are known\nbackup restore --allow-incomplete restores revision ${revision} all the same; then check "auth status" and the users`;
   return [{ kind: 'unconfirmed', text, hint }];
