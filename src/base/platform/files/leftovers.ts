@@ -1,7 +1,9 @@
 import { renameSync, type Stats } from 'node:fs';
 import { lstat, lutimes, readdir, rm, statfs } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { isErrno, isSystemError } from '../errno.js';
 import type { Flock, FlockMode, FlockRefusal } from '../locks/flock.js';
+import { hasOpen } from '../process/descendants.js';
 import { clearInterval, dateNow, setInterval } from '../time/real-timers.js';
 import type { Hold } from './fs.js';
 import { heldPath, inside, type Maker, makerOf } from './temporary-names.js';
@@ -77,9 +79,10 @@ async function removeIfAbandoned(
   // `lstat` and `rm` follow no symbolic link, and nobody else can put one into our directory.
   const stats = await lstat(path);
   if (stats.uid !== (user ?? stats.uid) || stats.isDirectory() !== maker.isDirectory) return;
-  if (!(await hasEnded(path, maker, stats, nowMillis))) return;
-  // This comes last, because the maker may have set the mark just before it ended.
-  if (maker.isDirectory && (await readdir(path)).includes(KEPT_MARK)) return;
+  const isKept = async () => maker.isDirectory && (await readdir(path)).includes(KEPT_MARK);
+  // The second look is for a maker that has set the mark just before it ended.
+  if ((await isKept()) || !(await hasEnded(path, maker, stats, nowMillis)) || (await isKept()))
+    return;
   await rm(path, { recursive: true, force: true });
 }
 
@@ -90,6 +93,9 @@ async function hasEnded(
   nowMillis: number,
 ): Promise<boolean> {
   if (maker.holdsLock && !stats.isSymbolicLink() && (await isOnLocalVolume(path))) {
+    // Trying the lock starts a program, which would add up beside many runs at once.
+    const { processId } = maker;
+    if (processId !== undefined && (await hasOpen(`${processId}`, resolve(path)))) return false;
     const lock = await tryLock(path, 'exclusive');
     if (lock === 'busy') return false;
     if (lock !== 'unavailable') {

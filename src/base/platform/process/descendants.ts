@@ -40,8 +40,8 @@ async function allProcesses(): Promise<Process[]> {
   return found;
 }
 
-/** Undefined if this user may not look into the process. */
-async function hasOpen(id: string, link: string): Promise<boolean | undefined> {
+/** Whether a process has a file open. Undefined if this user may not look into the process. */
+export async function hasOpen(id: string, link: string): Promise<boolean | undefined> {
   let isDenied = false;
   const note = (error: unknown): undefined => {
     isDenied ||= isErrno(error, 'EACCES');

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { hold, removeLeftovers } from '../../../../src/base/platform/files/leftovers.js';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { temporaryDirectory } from '../../../../src/base/platform/files/temporary-directory.js';
@@ -70,6 +70,21 @@ describe('the next run', () => {
     kept.keep();
     fs.renameSync(dirname(kept.path), ofDeadProcess());
     expect(await namesLeft()).toHaveLength(1);
+  });
+
+  it.runIf(isLinux)('starts no program for what is kept, or in use on this machine', async () => {
+    const [kept, living] = [
+      await temporaryDirectory('etcdkit-edit-', { parent }),
+      await temporaryDirectory('etcdkit-source-', { parent }),
+    ];
+    onTestFinished(() => living.remove());
+    kept.keep();
+    const programs = await tempDir();
+    fs.writeFileSync(join(programs, 'flock'), `#!/bin/sh\n: >"$0.ran"; exit 1`, { mode: 0o755 });
+    vi.stubEnv('PATH', programs);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(await namesLeft()).toHaveLength(2);
+    expect(fs.readdirSync(programs)).toEqual(['flock']);
   });
 
   it('leaves names that only look like ours', async () => {
