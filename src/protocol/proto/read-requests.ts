@@ -3,6 +3,16 @@ import { SERVICES } from './services.js';
 
 const { auth, cluster, election, health, kv, lease, maintenance, watch } = SERVICES;
 
+/** The methods of the Auth service that do not change who may read what. */
+export const AUTH_READS = [
+  auth.authStatus,
+  auth.authenticate,
+  auth.userGet,
+  auth.userList,
+  auth.roleGet,
+  auth.roleList,
+];
+
 /** Methods that change nothing. */
 export const READS: ReadonlySet<string> = new Set(
   [
@@ -16,12 +26,7 @@ export const READS: ReadonlySet<string> = new Set(
     maintenance.hash,
     maintenance.hashKV,
     maintenance.snapshot,
-    auth.authStatus,
-    auth.authenticate,
-    auth.userGet,
-    auth.userList,
-    auth.roleGet,
-    auth.roleList,
+    ...AUTH_READS,
     election.leader,
     election.observe,
     health.check,
@@ -48,15 +53,7 @@ export const IS_READ: ReadonlyMap<string, (request: Buffer) => boolean> = new Ma
  * the password out of a login.
  */
 export const LOGGED_READS: ReadonlySet<string> = new Set(
-  [
-    maintenance.alarm,
-    auth.authStatus,
-    auth.authenticate,
-    auth.userGet,
-    auth.userList,
-    auth.roleGet,
-    auth.roleList,
-  ].map(({ path }) => path),
+  [maintenance.alarm, ...AUTH_READS].map(({ path }) => path),
 );
 
 /**

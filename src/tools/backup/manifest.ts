@@ -271,3 +271,8 @@ export function v2Warning({ omits_v2_keys }: Pick<Manifest, 'omits_v2_keys'>): s
     'the cluster has keys of the v2 API, which no snapshot of etcd includes, so this backup lacks them; save them with: curl "ENDPOINT/v2/keys/?recursive=true"'
   );
 }
+
+/** Whether release 0.2.0 or an earlier one has made a backup. */
+export function isFromRelease02OrEarlier({ createdBy }: Manifest): boolean {
+  return /^etcdkit 0\.[12]\./.test(createdBy);
+}

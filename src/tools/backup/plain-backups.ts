@@ -4,7 +4,7 @@ import type { EncryptionKeys } from '../encryption/encryption-keys.js';
 import { type BackupStore, type StoredFile, StoreError } from '../stores/store.js';
 import { isInFuture } from './backup-order.js';
 import { readManifest } from './catalog.js';
-import { ManifestError } from './manifest.js';
+import { isFromRelease02OrEarlier, ManifestError } from './manifest.js';
 import { millisOfName, NAME_TIME } from './segments/segment.js';
 
 /*
@@ -17,9 +17,6 @@ import { millisOfName, NAME_TIME } from './segments/segment.js';
 const DATA_FILE = new RegExp(`^(${NAME_TIME})\\..*\\.(?:gz|zst|age)$`);
 /** A snapshot that a script has encrypted, as `backup run --to -` does. Its name tells no date. */
 const LOOSE_SNAPSHOT = /\.db(?:\.gz|\.zst)?\.age$/;
-
-/** These releases stored an unencrypted backup among encrypted ones without being asked to. */
-const NEVER_REFUSED = /^etcdkit 0\.[12]\./;
 
 /** How a writer wants its backups to be protected. */
 export interface Protection {
@@ -69,9 +66,10 @@ export async function requireEncryption(
     throw new MissingEncryptionError(writer.store.locate(earlier.name));
 }
 
+/** Up to 0.2.0, an unencrypted backup joined encrypted ones without anybody asking for it. */
 async function mayBeAccident(store: BackupStore, backup: string): Promise<boolean> {
   try {
-    return NEVER_REFUSED.test((await readManifest(store, backup)).createdBy);
+    return isFromRelease02OrEarlier(await readManifest(store, backup));
   } catch (error) {
     if (error instanceof ManifestError || error instanceof StoreError) return false;
     throw error;

@@ -1,5 +1,5 @@
 import type { Shortfall } from '../../../base/shortfall.js';
-import type { Manifest } from '../manifest.js';
+import { isFromRelease02OrEarlier, type Manifest } from '../manifest.js';
 import { type Chain, furthestOf, revisionFlags } from '../segments/chain.js';
 import { plansFor } from '../segments/recovery-plan.js';
 import { isEmptySegment } from '../segments/segment.js';
@@ -8,9 +8,6 @@ import { isEmptySegment } from '../segments/segment.js';
  * Stored changes have only keys, so a restored state gets the users, roles and passwords of a full
  * backup. If the state had others, its keys may be open to anybody, or to a user who was locked out.
  */
-
-/** The backup followers of these releases compared the users only after they had stored changes. */
-const COMPARED_TOO_LATE = /^etcdkit 0\.[12]\./;
 
 /**
  * Returns a shortfall unless a state had the users of its full backup. Whatever makes a cluster from
@@ -61,8 +58,8 @@ function lastKnownRevision(history: readonly Chain[], chain: Chain): number {
   const { manifest, segments, usersChangedAt } = chain;
   const next = history[history.indexOf(chain) + 1]?.manifest;
   const last = segments.findLast((segment) => !isEmptySegment(segment));
-  const mayLackMark =
-    COMPARED_TOO_LATE.test(manifest.createdBy) && next && haveOtherUsers(manifest, next);
+  // Those backup followers compared the users only after they had stored changes.
+  const mayLackMark = isFromRelease02OrEarlier(manifest) && next && haveOtherUsers(manifest, next);
   return Math.min(usersChangedAt, mayLackMark && last ? last.firstRevision - 1 : Infinity);
 }
 

@@ -1,18 +1,11 @@
 import type { RpcMethod } from '../../../../protocol/grpc/transport.js';
+import { AUTH_READS } from '../../../../protocol/proto/read-requests.js';
 import { SERVICES } from '../../../../protocol/proto/services.js';
 import type { RangeCache } from './range-cache.js';
 
 const { auth, election, lease, lock } = SERVICES;
 
-/** The methods of the Auth service that do not change who may read what. */
-const READ_ONLY: ReadonlySet<unknown> = new Set([
-  auth.authStatus,
-  auth.authenticate,
-  auth.userGet,
-  auth.userList,
-  auth.roleGet,
-  auth.roleList,
-]);
+const READ_ONLY: ReadonlySet<unknown> = new Set(AUTH_READS);
 
 /** The methods that change permissions, or write keys that the proxy does not know. */
 const CLEARING: ReadonlySet<string> = new Set(
