@@ -99,11 +99,19 @@ export async function encryptionKeys(
     );
   }
   if (passphrase !== undefined) return { passphrase: new Secret(passphrase) };
-  const { environment = {} } = settings;
+  refuseMisnamedKey(settings.environment ?? {});
+  return undefined;
+}
+
+/**
+ * Call this if no key is given.
+ * @throws BackupKeyError if a variable is meant as one
+ */
+export function refuseMisnamedKey(environment: Readonly<Record<string, string | undefined>>): void {
   const meant = Object.keys(environment).find(
     (name) => MEANT_AS_KEY.test(name) && environment[name],
   );
-  if (meant === undefined) return undefined;
+  if (meant === undefined) return;
   throw new BackupKeyError(
     `${meant} is set, but does not encrypt this backup: use ETCDKIT_BACKUP_PASSPHRASE or a flag for the key, or unset it for a backup that is not encrypted`,
   );

@@ -68,9 +68,6 @@ export async function makeBackup(
   to: string,
   options: BackupOptions = {},
 ): Promise<Backup> {
-  // A key under a wrong name would leave the backup unencrypted.
-  const [unknown] = unknownOptions('makeBackup has no option', options, BACKUP_OPTIONS);
-  if (unknown !== undefined) throw new TypeError(unknown);
   const { recipients, passphrase, onNotice, signal = new AbortController().signal } = options;
   // An empty value usually comes from an environment variable that is not set. It is refused, so
   // that the backup is not silently left unencrypted or put in the wrong place.
@@ -89,6 +86,9 @@ export async function makeBackup(
     const message = 'withoutEncryption cannot be used with recipients or a passphrase';
     throw new ToolError('invalid-argument', message);
   }
+  // Without a key, an unknown option may be the key under a wrong name.
+  const [unknown] = unknownOptions('makeBackup has no option', options, BACKUP_OPTIONS);
+  if (unknown !== undefined && !hasKey && !withoutEncryption) throw new TypeError(unknown);
   const unset = ['passphrase', 'recipients'].find((name) => name in options);
   if (unset !== undefined && !hasKey && !withoutEncryption) {
     const message = `the option ${unset} has no value; ${ENCRYPTION_ADVICE}`;

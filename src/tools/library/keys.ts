@@ -2,6 +2,7 @@ import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { OperationOptions } from '../../base/operation.js';
 import { requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
 import { ToolError } from '../../base/tool-error.js';
+import { unknownOptions } from '../../base/unknown-options.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { revealed } from '../decoding/secret-value.js';
 import { revealedChange } from '../read/change-facts.js';
@@ -180,6 +181,14 @@ export interface RestorePlan {
   readonly revision: number;
 }
 
+const APPLY_OPTIONS: readonly (keyof ApplyOptions)[] = [
+  'dryRun',
+  'onKey',
+  'onTaken',
+  'signal',
+  'onProgress',
+];
+
 export interface ApplyOptions extends OperationOptions {
   /** Whether to report the outcomes without changing anything. Default: false. */
   readonly dryRun?: boolean | undefined;
@@ -260,6 +269,9 @@ export async function applyRestore(
   plan: RestorePlan,
   options: ApplyOptions = {},
 ): Promise<RestoreResult> {
+  // `dryrun` or `dry_run` would be taken for a real run.
+  const [unknown] = unknownOptions('applyRestore has no option', options, APPLY_OPTIONS);
+  if (unknown !== undefined) throw new TypeError(unknown);
   const { dryRun, onKey, signal, onProgress } = options;
   const known = plans.get(plan);
   const [stored, cluster] = known ? pairOf(known.from, known.into) : [];

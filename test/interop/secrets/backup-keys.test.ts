@@ -1,4 +1,5 @@
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
@@ -52,6 +53,13 @@ describe.skipIf(!hasRealEtcd)('a private key', () => {
       for (const flag of ['identity', 'passphrase-file'])
         await expectSilentFailure('get', 'key', `--from=${store.path}`, `--${flag}=${key}`);
     }
+  });
+
+  it('is not stored in a context in place of a path', async () => {
+    const path = join(await tempDir(), 'contexts.yaml');
+    const argv = ['context', 'set', 'a', `--endpoints=${etcd.endpoint}`, `--contexts-file=${path}`];
+    expect(await expectSilentFailure(...argv, `--identity=${identity}`)).toContain('private key');
+    expect(existsSync(path)).toBe(false);
   });
 
   it('is not confused with the path of a missing file', async () => {

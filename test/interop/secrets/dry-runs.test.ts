@@ -138,6 +138,7 @@ describeReleases('a dry run', ['main', 4], (release) => {
       const [plan, before] = [await planRestore(from, into, { overwrite: true }), await index()];
       sent = '';
       expect(await applyRestore(plan, { dryRun: true })).toEqual({ written: 2, notRestored: 0 });
+      await expect(applyRestore(plan, { dryrun: true } as never)).rejects.toThrow('"dryRun"');
       expect([await index(), sent.includes(PLANNED)]).toEqual([before, false]);
     } finally {
       await Promise.all([from.close(), into.close()]);

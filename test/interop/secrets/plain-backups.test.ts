@@ -111,6 +111,8 @@ describe.skipIf(!hasRealEtcd)('a store of encrypted backups', () => {
     expect(await readdir(store)).toEqual([]);
     const ofScript = { ETCD_BACKUP_DIR: store, ETCD_BACKUP_PASSWORD: 'of a login' };
     expect((await kit(argv, ofScript)).exitCode).toBe(0);
+    const shared = { recipients: [recipient], identities: [identity] };
+    await makeBackup({ endpoints: [etcd.endpoint] }, await tempDir(), shared);
     const withKey = [...argv, `--recipient=${recipient}`];
     expect((await kit(withKey, { ETCD_BACKUP_PASSPHRASE: 'other' })).exitCode).toBe(0);
   });

@@ -77,6 +77,15 @@ describe('a server with --backup-to', () => {
     expect(await readdir(directory)).toHaveLength(1);
   });
 
+  it('refuses to start with a key under a wrong name, unless it has another', async () => {
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv('ETCDKIT_BACKUP_PASSWORD', 'hunter2');
+    const flags = [`--backup-to=${await tempDir()}`];
+    await expect(startEtcd({ flags })).rejects.toThrow('ETCDKIT_BACKUP_PASSWORD is set, but');
+    vi.stubEnv('ETCDKIT_BACKUP_PASSPHRASE', 'the right name');
+    await (await startEtcd({ flags })).stop();
+  });
+
   it.each([
     ['--backup-schedule=often', 'the schedule "often" is wrong'],
     ['--backup-keep=1', 'invalid --backup-keep "1"'],

@@ -4,7 +4,7 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { readPipe } from '../../../base/platform/files/pipes.js';
 import { nodeEnvironment } from '../../../base/platform/process/node-environment.js';
 import type { Compression } from '../../archives/compression-kind.js';
-import { encryptionKeys } from '../../encryption/encryption-keys.js';
+import { encryptionKeys, refuseMisnamedKey } from '../../encryption/encryption-keys.js';
 import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { openStoreForWriting } from '../../stores/open-store.js';
 import { StoreError } from '../../stores/store.js';
@@ -59,17 +59,20 @@ export function reportGauges(registry: MetricRegistry): ReportGauges {
   };
 }
 
-/** @throws Error if the retention or the location is invalid */
+/** @throws Error if the retention or the location is invalid, or a key has a wrong name */
 export async function checkBackupConfig(config: BackupConfig): Promise<void> {
   parseRetention(config.keep, config.keepWithin, '--backup-keep');
+  const { recipientsFile, passphraseFile } = config;
+  if (!recipientsFile && !passphraseFile && !nodeEnvironment.ETCDKIT_BACKUP_PASSPHRASE)
+    refuseMisnamedKey(nodeEnvironment);
   // Only an invalid location is a configuration error. Missing access keys for a bucket are
   // reported when a backup is due, because a member can serve clients without them.
   await openStoreForWriting(config.to).catch((error: unknown) => {
     if (!(error instanceof StoreError)) throw error;
   });
   // Each backup has a new thread, which would find a pipe empty.
-  await readPipe(config.recipientsFile);
-  await readPipe(config.passphraseFile);
+  await readPipe(recipientsFile);
+  await readPipe(passphraseFile);
 }
 
 /**
@@ -85,7 +88,6 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
     recipientsFile,
     passphraseFile,
     passphrase: nodeEnvironment.ETCDKIT_BACKUP_PASSPHRASE,
-    environment: nodeEnvironment,
   });
   const onEvent = (event: BackupEvent): void => {
     if (event.kind === 'saved') {
