@@ -1,7 +1,11 @@
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { ClusterProcesses } from '../../support/cluster-processes.js';
+import {
+  type ClusterMember,
+  ClusterProcesses,
+  STEADY_LEADER,
+} from '../../support/cluster-processes.js';
 import { describeReleases } from '../../support/describe-releases.js';
 import { runLine } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
@@ -20,16 +24,25 @@ async function pick(...directories: string[]) {
 describeReleases('pick-survivor', ['main'], (release) => {
   it('recommends what keeps a write that was acknowledged just before a power cut', async () => {
     const root = await tempDir();
-    const plan = { kinds: 'rrr', release, flags: ['--backend-batch-interval=1h'] };
+    const plan = { kinds: 'rrr', release, flags: [STEADY_LEADER, '--backend-batch-interval=1h'] };
     const cluster = await ClusterProcesses.start(root, plan);
     onTestFinished(() => cluster.stop());
     const survivors = cluster.members.slice(0, 2);
     const directories = survivors.map(({ dataDir }) => dataDir);
     expect((await pick(...directories)).exitCode).toBe(7);
-    await cluster.client().kv.put({ key: LAST.key, value: 'acknowledged' });
+    // A WAL gets the commit index only together with an entry. So the write must be the last entry,
+    // and need both survivors: one that got it late would learn of its commit with it.
+    await cluster.until('the version of the cluster is set', async () => {
+      const answers = survivors.map(({ endpoint }) => fetch(`http://${endpoint}/version`));
+      const texts = await Promise.all(answers.map(async (answer) => (await answer).text()));
+      return texts.every((text) => /"etcdcluster":"3\.[1-9]/.test(text));
+    });
+    await cluster.moveLeader(cluster.members[0] as ClusterMember);
+    await cluster.members[2]?.end('SIGKILL');
+    await cluster.client(survivors).kv.put({ key: LAST.key, value: 'acknowledged' });
     for (const member of survivors)
       await member.until('has it', async () => (await member.client.kv.range(LAST)).count === 1);
-    await Promise.all(cluster.members.map((member) => member.end('SIGKILL')));
+    await Promise.all(survivors.map((member) => member.end('SIGKILL')));
 
     const { exitCode, command } = await pick(...directories);
     expect([exitCode, command]).toEqual([0, expect.stringMatching(/^etcdkit salvage /)]);
