@@ -11,7 +11,7 @@ import { type OutputFormat, RESPONSE_FORMATS } from '../cli/output/output-format
 import type { Printer } from '../cli/output/printer.js';
 import type { ExtendedGet } from '../cli/read/extended-get.js';
 import { OWN_GET_FLAGS } from '../cli/read/get-flags.js';
-import type { RangeResponse } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { RangePart } from '../tools/read/range-question.js';
 
 const FLAGS = { ...GET_FLAGS, ...ENCODING_FLAGS, ...OWN_GET_FLAGS };
 
@@ -79,7 +79,7 @@ export default class Get extends ClientCommand<typeof FLAGS> {
         return this.#runExtended(await loadExtendedGet(input), flags, session, printer);
       }
       const response = await client.kv[flags.stream ? 'rangeStream' : 'range'](request, options);
-      await this.#print(response, flags, printer);
+      await this.#print({ response, isFirst: true, isLast: true }, flags, printer);
     });
   }
 
@@ -90,10 +90,11 @@ export default class Get extends ClientCommand<typeof FLAGS> {
     printer: Printer,
   ): Promise<void> {
     const reader = { session, terminal: this.terminal, flags, format: printer.format };
-    return get.run(reader, (response) => this.#print(response, flags, printer));
+    return get.run(reader, (part) => this.#print(part, flags, printer));
   }
 
-  async #print(response: RangeResponse, flags: GetFlags, printer: Printer): Promise<void> {
+  async #print(part: RangePart, flags: GetFlags, printer: Printer): Promise<void> {
+    const { response, isFirst, isLast } = part;
     // The two checks of flags below come after the request, because etcdctl also makes them only
     // once the server has answered.
     if (flags['count-only'] && !WITH_COUNT.includes(printer.format)) {
@@ -102,13 +103,15 @@ export default class Get extends ClientCommand<typeof FLAGS> {
     if (flags['print-value-only'] && printer.format !== 'simple') {
       throw badArguments('print-value-only is only for `--write-out=simple`');
     }
-    const parts = {
+    const options = {
+      isContinued: !isFirst,
+      isUnfinished: !isLast,
       valueOnly: flags['print-value-only'],
       countOnly: flags['count-only'],
       keysOnly: flags['keys-only'],
     };
-    await writeOutput(this.terminal, printer.getOutput(response, parts));
-    requireDecrypted(await decodeOptions(flags));
+    await writeOutput(this.terminal, printer.getOutput(response, options));
+    if (isLast) requireDecrypted(await decodeOptions(flags));
   }
 }
 

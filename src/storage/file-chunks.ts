@@ -3,6 +3,19 @@ import type { FileHandle, Fs } from '../base/platform/files/fs.js';
 /** Number of bytes that are read at once. */
 const CHUNK_BYTES = 1024 * 1024;
 
+/**
+ * Fills `memory` like `FileHandle.read`. It blocks the thread if the file allows that, because a short
+ * read of cached data then takes a tenth of the time.
+ */
+export function readAtOnce(
+  file: FileHandle,
+  position: number,
+  memory: Buffer,
+): Buffer | Promise<Buffer> {
+  const bytes = file.readSync?.(position, memory);
+  return bytes?.length === memory.length ? bytes : file.read(position, memory.length, memory);
+}
+
 /** Yields the bytes of a file up to `end`, or up to the end of the file if that comes first. */
 export async function* fileChunks(file: FileHandle, end: number): AsyncGenerator<Buffer> {
   let next = file.read(0, Math.min(CHUNK_BYTES, end));

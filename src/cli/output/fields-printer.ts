@@ -27,6 +27,7 @@ import {
   type EndpointHealth,
   type EndpointStatus,
   type FileHashKv,
+  type GetOptions,
   type HasHeader,
   Printer,
   type SplitOutput,
@@ -47,8 +48,8 @@ export class FieldsPrinter extends Printer {
     this.#hex = hex;
   }
 
-  override getOutput(response: RangeResponse): Output {
-    return lineOutput(this.#getLines(response));
+  override getOutput(response: RangeResponse, options?: GetOptions): Output {
+    return lineOutput(this.#getLines(response, options));
   }
 
   override put(response: PutResponse): Buffer {
@@ -210,9 +211,10 @@ export class FieldsPrinter extends Printer {
     ]);
   }
 
-  *#getLines(response: RangeResponse): Iterable<string> {
-    yield* this.#headerLines(response.header);
+  *#getLines(response: RangeResponse, options: GetOptions = {}): Iterable<string> {
+    if (!options.isContinued) yield* this.#headerLines(response.header);
     for (const keyValue of response.kvs) yield* this.#keyValueLines('', keyValue);
+    if (options.isUnfinished) return;
     yield field('More', response.more);
     yield field('Count', response.count);
   }

@@ -22,6 +22,7 @@ import type { Event, KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { Rule } from '../etcdctl/auth/access.js';
 import { type Json, JsonObject, jsonBytes } from './go-json.js';
 import { hexId } from './go-text.js';
+import type { GetOptions } from './printer.js';
 import { standbyRecord } from './standby-text.js';
 
 /** Adds the fields of a header directly to `object`, without nesting them. */
@@ -89,6 +90,19 @@ export function rangeJson(response: RangeResponse): JsonObject {
     .list('kvs', response.kvs, keyValueJson)
     .boolean('more', response.more)
     .number('count', response.count);
+}
+
+/** Yields the text of {@link rangeJson} for some keys of a response, and a newline after its last. */
+export function* rangePartJson(
+  { header, kvs, more, count }: RangeResponse,
+  { isContinued, isUnfinished }: GetOptions,
+): Generator<string> {
+  let before = isContinued ? ',' : `{"header":${headerJson(header)},"kvs":[`;
+  for (const keyValue of kvs) {
+    yield before + keyValueJson(keyValue);
+    before = ',';
+  }
+  if (!isUnfinished) yield `]${more ? ',"more":true' : ''},"count":${count}}\n`;
 }
 
 export function putJson(response: PutResponse): JsonObject {

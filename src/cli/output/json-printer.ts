@@ -34,6 +34,7 @@ import {
   permissionJson,
   putJson,
   rangeJson,
+  rangePartJson,
   ruleJson,
   statusJson,
   txnJson,
@@ -47,6 +48,7 @@ import {
   type EndpointHealth,
   type EndpointStatus,
   type FileHashKv,
+  type GetOptions,
   type HasHeader,
   Printer,
   type SplitOutput,
@@ -70,8 +72,9 @@ export class JsonPrinter extends Printer {
     this.#hex = hex;
   }
 
-  override getOutput(response: RangeResponse): Output {
-    return this.lineOutput(rangeJson(response));
+  override getOutput(response: RangeResponse, options: GetOptions = {}): Output {
+    const isWhole = !options.isContinued && !options.isUnfinished;
+    return isWhole ? this.lineOutput(rangeJson(response)) : rangePartJson(response, options);
   }
 
   override put(response: PutResponse): Buffer {

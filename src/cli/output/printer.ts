@@ -105,6 +105,10 @@ export interface GetOptions {
   readonly valueOnly?: boolean;
   readonly countOnly?: boolean;
   readonly keysOnly?: boolean;
+  /** Whether earlier keys of the same response have been printed, with its header. */
+  readonly isContinued?: boolean;
+  /** Whether further keys follow. The last ones come with `more` and `count`. */
+  readonly isUnfinished?: boolean;
 }
 
 /** Output for both streams. Only `endpoint health` writes to stderr. */

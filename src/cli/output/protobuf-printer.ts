@@ -3,14 +3,16 @@ import * as rpc from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { MessageCodec } from '../../protocol/proto/wire/message.js';
 import type { LeaseTimes } from '../../tools/read/cluster-state/cluster-state.js';
 import type { Output } from './output.js';
-import { type HasHeader, Printer } from './printer.js';
+import { type GetOptions, type HasHeader, Printer } from './printer.js';
 
 /** Prints etcdctl's format `-w protobuf`: the server's response in its binary wire encoding. */
 export class ProtobufPrinter extends Printer {
   override readonly format = 'protobuf';
 
-  override getOutput(response: rpc.RangeResponse): Output {
-    return [encode(rpc.RangeResponse, response)];
+  override getOutput(response: rpc.RangeResponse, options: GetOptions = {}): Output {
+    // Messages that follow each other are read as one.
+    const header = options.isContinued ? undefined : response.header;
+    return [encode(rpc.RangeResponse, { ...response, header })];
   }
 
   override put(response: rpc.PutResponse): Buffer {

@@ -223,7 +223,7 @@ export class CsvPrinter extends RecordPrinter {
 
   override *getOutput(response: RangeResponse, options: GetOptions = {}): Output {
     if (options.countOnly !== true) this.#columns = [...KEY_COLUMNS, ...ENCODING_COLUMNS];
-    if (this.#columns !== undefined) yield csvLine(this.#columns);
+    if (this.#columns !== undefined && !options.isContinued) yield csvLine(this.#columns);
     yield* super.getOutput(response, options);
   }
 

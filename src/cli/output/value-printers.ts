@@ -13,7 +13,7 @@ import { CommandFailure, ExitCode } from '../exit.js';
 import { enumName } from './go-text.js';
 import { mapped, type Output } from './output.js';
 import type { OutputFormat } from './output-format.js';
-import { Printer } from './printer.js';
+import { type GetOptions, Printer } from './printer.js';
 import { plainText, shownKey } from './shown-value.js';
 
 /** Prints the bytes of a value and nothing else. */
@@ -30,9 +30,10 @@ export class RawPrinter extends Printer {
   /**
    * @throws CommandFailure if there are several values, because the output would not separate them
    */
-  override getOutput({ kvs }: RangeResponse): Output {
-    if (kvs.length > 1) {
-      const text = `-w raw prints one value, but there are ${kvs.length} keys: use -w jsonl or csv`;
+  override getOutput({ kvs }: RangeResponse, { isUnfinished }: GetOptions = {}): Output {
+    if (kvs.length > 1 || isUnfinished) {
+      const count = isUnfinished ? 'several' : kvs.length;
+      const text = `-w raw prints one value, but there are ${count} keys: use -w jsonl or csv`;
       throw new CommandFailure(ExitCode.BadFeature, text);
     }
     return kvs.map((keyValue) => this.#value(keyValue));

@@ -2,9 +2,13 @@ import { argumentBytes } from '../../base/argument-bytes.js';
 import type { FlagValues } from '../../base/flags/declaration.js';
 import { isLatest } from '../../base/recovery-target.js';
 import type { Client } from '../../client/client.js';
-import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { RangeRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
-import { type RangeServer, rangeQuestion } from '../../tools/read/range-question.js';
+import {
+  type RangePart,
+  type RangeServer,
+  rangeQuestion,
+} from '../../tools/read/range-question.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
 import { type GET_FLAGS, rangeRequest } from '../etcdctl/kv/get.js';
 import { badArguments } from '../exit.js';
@@ -56,7 +60,7 @@ export class ExtendedGet {
   }
 
   /** @throws CommandFailure, also after printing if the answer may be incomplete */
-  async run(reader: Reader, print: (response: RangeResponse) => Promise<void>): Promise<void> {
+  async run(reader: Reader, print: (part: RangePart) => Promise<void>): Promise<void> {
     const { session, terminal } = reader;
     const [flags, selection] = [this.#flags, this.#selection];
     const reading = { state: this.#state, readsChanges: Boolean(flags.since || flags.until) };

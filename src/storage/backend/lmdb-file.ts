@@ -1,5 +1,7 @@
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import { readAtOnce } from '../file-chunks.js';
 import { FileWindows, KEPT_WINDOWS } from '../file-windows.js';
+import { PlacedRow, SCAN_STEP_BYTES } from '../placed-row.js';
 import { BUCKETS, type Bucket, type Row } from './backend.js';
 import { decodeTableList } from './format-record.js';
 import {
@@ -72,7 +74,7 @@ export interface LmdbWalkOptions {
   readonly onDamage?: ((error: LmdbFileError) => void) | undefined;
 }
 
-interface LmdbScan extends LmdbWalkOptions, Pick<WalkOptions, 'only'> {
+interface LmdbScan extends LmdbWalkOptions, Pick<WalkOptions, 'only' | 'start'> {
   /** Reads leaf pages and large values. */
   readonly windows: FileWindows;
   /** Whether damage was left out, so that the tree's totals cannot be right. */
@@ -194,13 +196,57 @@ export class LmdbFile {
         }
         if (rows.length > 0) yield rows;
       }
-      if (!scan.hasSkipped && tree.checked?.digest.equals(seen) === false) {
-        const root = { file: this.path, number: tree.root ?? 0 };
-        throw lmdbError(root, 0, wrongDigest(tree.checked.bucket));
-      }
+      this.#requireDigest(tree, seen, scan);
     } finally {
       await windows.settled();
     }
+  }
+
+  /**
+   * Passes the rows of a tree to `take` in key order, and yields after every {@link SCAN_STEP_BYTES}.
+   * @param options with `from`, most rows before that key are left out
+   */
+  async *scan(
+    tree: LmdbFileTree,
+    { visit, from }: Pick<LmdbWalkOptions, 'visit'> & { readonly from?: Buffer | undefined },
+    take: (row: PlacedRow) => void,
+  ): AsyncGenerator<void> {
+    const windows = new FileWindows(this.#file, WINDOW_BYTES, { readsAhead: true, reuses: true });
+    const scan: LmdbScan = { visit, start: from, windows, reuses: true };
+    const [row, seen] = [new PlacedRow(), new Digest()];
+    let bytes = 0;
+    try {
+      for await (const { page, nodes } of this.#leaves(tree, scan)) {
+        for (const node of nodes) {
+          const isInline = node.kind === 'value';
+          const stored = isInline ? (node.value as Buffer) : await this.#valueOf(node, page, scan);
+          row.keyBytes = node.key;
+          row.keyEnd = node.key.length;
+          row.bytes = verified(tree, page, node, stored);
+          row.end = row.bytes.length;
+          row.position = positionOf(node, page);
+          seen.add(checksumAt(stored, row.end));
+          take(row);
+          bytes += row.keyEnd + row.end;
+          if (bytes < SCAN_STEP_BYTES) continue;
+          bytes = 0;
+          yield;
+        }
+      }
+      this.#requireDigest(tree, seen, scan);
+    } finally {
+      await windows.settled();
+    }
+  }
+
+  /** Reads any bytes, such as a value whose position {@link scan} has told. */
+  bytesAt(position: number, memory: Buffer): Buffer | Promise<Buffer> {
+    return readAtOnce(this.#file, position, memory);
+  }
+
+  #requireDigest({ checked, root = 0 }: LmdbFileTree, seen: Digest, scan: LmdbScan): void {
+    if (!isWhole(scan) || checked === undefined || checked.digest.equals(seen)) return;
+    throw lmdbError({ file: this.path, number: root }, 0, wrongDigest(checked.bucket));
   }
 
   /** Returns the value of a key, or undefined if the key does not exist. */
@@ -254,7 +300,7 @@ export class LmdbFile {
         passDamage(error, options);
       }
     }
-    if (options.only !== undefined || options.hasSkipped || entries === tree.entries) return;
+    if (!isWhole(options) || entries === tree.entries) return;
     const root = { file: this.path, number: tree.root ?? 0 };
     throw lmdbError(root, 0, `the tree has ${entries} rows instead of ${tree.entries}`);
   }
@@ -331,6 +377,18 @@ export class LmdbFile {
   }
 }
 
+/** Whether a scan has seen all rows, so that the totals of its tree can be checked. */
+function isWhole({ only, start, hasSkipped }: LmdbScan): boolean {
+  return only === undefined && start === undefined && !hasSkipped;
+}
+
+/** Returns where the value of a row begins in the file. */
+function positionOf({ kind, value }: LmdbLeafNode, { number, bytes }: LmdbPage): number {
+  if (kind === 'overflow')
+    return (value as OverflowValue).first * LMDB_PAGE_BYTES + PAGE_HEADER_BYTES;
+  return number * LMDB_PAGE_BYTES + (value as Buffer).byteOffset - bytes.byteOffset;
+}
+
 /** Throws an error, unless it is damage and the scan goes on behind that. */
 function passDamage(error: unknown, scan: LmdbScan): void {
   if (scan.onDamage === undefined || !(error instanceof LmdbFileError)) throw error;
@@ -357,9 +415,10 @@ function verified(
  * because a server may be writing them.
  */
 async function readNewestMeta(file: FileHandle): Promise<NewestMeta> {
-  let before = await file.read(0, META_PAGES * LMDB_PAGE_BYTES);
+  const read = () => readAtOnce(file, 0, Buffer.allocUnsafe(META_PAGES * LMDB_PAGE_BYTES));
+  let before = await read();
   for (let reading = 0; reading < META_READS; reading++) {
-    const again = await file.read(0, META_PAGES * LMDB_PAGE_BYTES);
+    const again = await read();
     if (before.equals(again)) break;
     before = again;
   }

@@ -56,9 +56,16 @@ export function committedRows(
   rows: readonly Row[],
   aheadFrom: Buffer | undefined,
 ): readonly Row[] {
-  if (bucket === 'meta') {
-    return rows.filter(([key]) => !key.equals(WRITTEN_AHEAD_KEY) && !isLocalRow(key));
-  }
-  if (bucket !== 'key' || aheadFrom === undefined) return rows;
-  return rows.filter(([key]) => key.compare(aheadFrom) < 0);
+  if (bucket !== 'meta' && aheadFrom === undefined) return rows;
+  return rows.filter(([key]) => isCommittedRow(bucket, key, aheadFrom));
+}
+
+/** Whether {@link committedRows} keeps a row. */
+export function isCommittedRow(
+  bucket: string,
+  key: Buffer,
+  aheadFrom: Buffer | undefined,
+): boolean {
+  if (bucket === 'meta') return !key.equals(WRITTEN_AHEAD_KEY) && !isLocalRow(key);
+  return bucket !== 'key' || aheadFrom === undefined || key.compare(aheadFrom) < 0;
 }

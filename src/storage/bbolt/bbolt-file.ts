@@ -1,5 +1,7 @@
 import { quoteGo } from '../../base/go-format.js';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import { readAtOnce } from '../file-chunks.js';
+import { PlacedRow, SCAN_STEP_BYTES } from '../placed-row.js';
 import { BboltError } from './bbolt-error.js';
 import { decodeBranch } from './branch.js';
 import {
@@ -201,6 +203,40 @@ export class BboltFile {
   }
 
   /**
+   * Passes the rows of a bucket to `take` in key order, and yields after every
+   * {@link SCAN_STEP_BYTES}. As in {@link eachLeaf}, the thread waits for the disk.
+   */
+  async *scan(
+    { root }: BboltBucket,
+    options: Pick<BboltWalkOptions, 'visit' | 'from'>,
+    take: (row: PlacedRow) => void,
+  ): AsyncGenerator<void> {
+    const row = new PlacedRow();
+    if ('inline' in root) return eachRow(this.#requireRowsOnly(root.inline), row, take);
+    const pages = this.#pages.forScan();
+    const cursor = new LeafCursor(pages, root.page, { ...options, blocks: true });
+    try {
+      for (let bytes = 0; ; ) {
+        const next = cursor.next();
+        const leaf = next instanceof Promise ? await next : next;
+        if (leaf === undefined) return;
+        eachRow(this.#requireRowsOnly(leaf), row, take);
+        bytes += leaf.bytes.length;
+        if (bytes < SCAN_STEP_BYTES) continue;
+        bytes = 0;
+        yield;
+      }
+    } finally {
+      await pages.settled();
+    }
+  }
+
+  /** Reads any bytes, such as a value whose position {@link scan} has told. */
+  bytesAt(position: number, memory: Buffer): Buffer | Promise<Buffer> {
+    return readAtOnce(this.#file, position, memory);
+  }
+
+  /**
    * Whether a commit changed the file since it was opened. If so, the data read may mix two states.
    */
   isChanged(): Promise<boolean> {
@@ -278,6 +314,21 @@ export class BboltFile {
     } finally {
       await pages.settled();
     }
+  }
+}
+
+/** Moves `row` over the elements of a leaf. */
+function eachRow(leaf: LeafPlaces, row: PlacedRow, take: (row: PlacedRow) => void): void {
+  const { bytes, count, places, site } = leaf;
+  row.keyBytes = bytes;
+  row.bytes = bytes;
+  for (let index = 0; index < count; index++) {
+    row.keyStart = places[2 * index] as number;
+    row.keyEnd = places[2 * index + 1] as number;
+    row.start = row.keyEnd;
+    row.end = places[2 * index + 2] as number;
+    row.position = site.offset + row.start;
+    take(row);
   }
 }
 

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { PACKING_HEAD_BYTES, packingOf, packingText } from '../../base/packing.js';
 import type { FileHandle } from '../../base/platform/files/fs.js';
+import { readAtOnce } from '../file-chunks.js';
 import { FileWindows } from '../file-windows.js';
 import { BboltError, type BboltSite } from './bbolt-error.js';
 import { type BboltMeta, decodeMetaPage, META_PAGE_BYTES, secondMetaOffsets } from './meta.js';
@@ -46,6 +47,8 @@ export class PageReader {
   #run: Buffer = EMPTY_BYTES;
   #runOffset = 0;
   #runMemory: Buffer | undefined;
+  /** The two meta pages, as they were before {@link isChanged} last found no commit. */
+  #unchangedHead: Buffer | undefined;
 
   private constructor(file: FileHandle, meta: BboltMeta, reuses: boolean) {
     this.path = file.path;
@@ -79,7 +82,16 @@ export class PageReader {
 
   /** Whether a commit changed the file since it was opened. */
   async isChanged(): Promise<boolean> {
-    return (await readMeta(this.#file)).transaction !== this.meta.transaction;
+    // Every lookup asks, and to compare the meta pages is much quicker than to check them.
+    const head = await readAtOnce(this.#file, 0, Buffer.allocUnsafe(this.#headBytes));
+    if (this.#unchangedHead?.equals(head)) return false;
+    const isChanged = (await readMeta(this.#file)).transaction !== this.meta.transaction;
+    if (!isChanged) this.#unchangedHead = head;
+    return isChanged;
+  }
+
+  get #headBytes(): number {
+    return this.meta.pageBytes + META_PAGE_BYTES;
   }
 
   /**

@@ -1,4 +1,4 @@
-import type { KeyText } from '../../base/bytes.js';
+import { compareBytes, copyOf, type KeyText } from '../../base/bytes.js';
 import { compareRanges } from '../../base/compare-ranges.js';
 import { DistinctEstimate } from '../../base/distinct-estimate.js';
 import { grown } from '../../base/growing-memory.js';
@@ -111,6 +111,30 @@ export class KeyBatch {
     return this.#bytes.toString('latin1', this.#startOf(position), this.#ends[position]);
   }
 
+  copyAt(position: number): Buffer {
+    return copyOf(this.#bytes, this.#startOf(position), this.#ends[position] as number);
+  }
+
+  hashAt(position: number): number {
+    return KeySlots.hash(this.#bytes, this.#startOf(position), this.#ends[position] as number);
+  }
+
+  /** Whether the key at a position is `other[start, end)`. */
+  isAt(position: number, other: Uint8Array, start: number, end: number): boolean {
+    let at = this.#ends[position] as number;
+    if (at - this.#startOf(position) !== end - start) return false;
+    const bytes = this.#bytes;
+    // Compare backwards, because neighbouring keys usually differ in their last bytes.
+    for (let otherAt = end; otherAt > start; ) if (bytes[--at] !== other[--otherAt]) return false;
+    return true;
+  }
+
+  /** Returns a negative number if the key at a position sorts before `other`. */
+  compareAt(position: number, other: Uint8Array): number {
+    const end = this.#ends[position] as number;
+    return compareBytes(this.#bytes, this.#startOf(position), end, other, 0, other.length);
+  }
+
   /** Whether the key at an index of the sorted order equals the one before it. */
   repeatsAt(index: number): boolean {
     return ((this.#repeats[index >>> 3] as number) & (1 << (index & 7))) !== 0;
@@ -121,14 +145,7 @@ export class KeyBatch {
   }
 
   #areEqual(one: number, other: number): boolean {
-    let at = this.#ends[one] as number;
-    let otherAt = this.#ends[other] as number;
-    const start = this.#startOf(one);
-    if (at - start !== otherAt - this.#startOf(other)) return false;
-    // Compare backwards, because neighbouring keys usually differ in their last bytes.
-    const bytes = this.#bytes;
-    while (at > start) if (bytes[--at] !== bytes[--otherAt]) return false;
-    return true;
+    return this.isAt(one, this.#bytes, this.#startOf(other), this.#ends[other] as number);
   }
 
   /**

@@ -97,6 +97,11 @@ function readWord(source: Buffer, offset: number): number {
 
 /** Returns whether `key` is an encoded revision: 17 bytes, or 18 for a deletion. */
 export function isRevisionKey(key: Buffer): boolean {
-  const length = isTombstoneKey(key) ? REVISION_KEY_BYTES + 1 : REVISION_KEY_BYTES;
-  return key.length === length && key[SEPARATOR_OFFSET] === SEPARATOR;
+  return isRevisionKeyAt(key, 0, key.length);
+}
+
+/** Like {@link isRevisionKey}, for `bytes[at, end)`. */
+export function isRevisionKeyAt(bytes: Buffer, at: number, end: number): boolean {
+  const length = isTombstoneKey(bytes, at, end) ? REVISION_KEY_BYTES + 1 : REVISION_KEY_BYTES;
+  return end - at === length && bytes[at + SEPARATOR_OFFSET] === SEPARATOR;
 }

@@ -10,10 +10,11 @@ import {
   looksLikeLmdb,
 } from '../backend/lmdb-page.js';
 import { type LmdbPin, pinLmdbFile } from '../backend/lmdb-pin.js';
-import { committedRows, WRITTEN_AHEAD_KEY } from '../backend/written-ahead.js';
+import { committedRows, isCommittedRow, WRITTEN_AHEAD_KEY } from '../backend/written-ahead.js';
 import { BboltError } from '../bbolt/bbolt-error.js';
 import { type BboltBucket, BboltFile } from '../bbolt/bbolt-file.js';
 import type { PageUse } from '../bbolt/page-use.js';
+import type { PlacedRow } from '../placed-row.js';
 import { SnapshotChecksumError, startHashCheck } from '../snap/snapshot-checksum.js';
 import { DatabaseRowError } from './row-error.js';
 
@@ -76,6 +77,14 @@ export interface DatabaseBucket {
    * Yields all rows sorted by key, in batches. The caller may keep the rows unless `reuses` is set.
    */
   rows(options?: DatabaseWalkOptions): AsyncIterable<readonly Row[]>;
+  /**
+   * Passes the rows to `take` in key order, with their positions, and without making objects for them.
+   * Yields now and then, so that the caller can pause or stop.
+   */
+  scan(
+    options: Pick<DatabaseWalkOptions, 'visit' | 'from'>,
+    take: (row: PlacedRow) => void,
+  ): AsyncIterable<void>;
   get(key: Uint8Array): Promise<Buffer | undefined>;
 }
 
@@ -101,6 +110,8 @@ export interface Database {
    * @throws DatabaseDamage
    */
   checkFreePages(use: PageUse): Promise<void>;
+  /** Fills `memory` with bytes of the file, without any check. Returns fewer at its end. */
+  bytesAt(position: number, memory: Buffer): Buffer | Promise<Buffer>;
   /** Returns whether a server may have overwritten pages since the file was opened. */
   isChanged(): Promise<boolean>;
   close(): Promise<void>;
@@ -261,6 +272,10 @@ class BboltDatabase implements Database {
     return use.checkFreelist(this.#file);
   }
 
+  bytesAt(position: number, memory: Buffer): Buffer | Promise<Buffer> {
+    return this.#file.bytesAt(position, memory);
+  }
+
   isChanged(): Promise<boolean> {
     return this.#file.isChanged();
   }
@@ -278,6 +293,7 @@ class BboltDatabase implements Database {
           yield elements.map(({ key, value }): Row => [key, value]);
         }
       },
+      scan: ({ visit, from }, take) => file.scan(bucket, { visit: pageVisitor(visit), from }, take),
       get: (key) => file.get(bucket, key),
     };
   }
@@ -329,6 +345,7 @@ class LmdbDatabase implements Database {
       yield {
         name: bucket,
         rows: (options = {}) => this.#rows(bucket, tree, options),
+        scan: (options, take) => this.#scan(bucket, tree, options, take),
         get: (key) => {
           this.#pin?.touch();
           return file.get(tree, key);
@@ -342,11 +359,26 @@ class LmdbDatabase implements Database {
     tree: LmdbTree,
     options: DatabaseWalkOptions,
   ): AsyncGenerator<readonly Row[]> {
-    const mayHaveUncommittedRows = bucket === 'key' || bucket === 'meta';
-    const aheadFrom = mayHaveUncommittedRows ? await this.#aheadFrom() : undefined;
+    const aheadFrom = await this.#aheadFrom(bucket);
     for await (const rows of this.#file.rows(tree, options)) {
       this.#pin?.touch();
       yield committedRows(bucket, rows, aheadFrom);
+    }
+  }
+
+  async *#scan(
+    bucket: string,
+    tree: LmdbTree,
+    options: DatabaseWalkOptions,
+    take: (row: PlacedRow) => void,
+  ): AsyncGenerator<void> {
+    const aheadFrom = await this.#aheadFrom(bucket);
+    const takeCommitted = (row: PlacedRow): void => {
+      if (isCommittedRow(bucket, row.keyBytes, aheadFrom)) take(row);
+    };
+    for await (const _ of this.#file.scan(tree, options, takeCommitted)) {
+      this.#pin?.touch();
+      yield;
     }
   }
 
@@ -355,7 +387,8 @@ class LmdbDatabase implements Database {
    * first key in the bucket `meta` until the last one (`storage/backend/written-ahead.ts`). Returns
    * that key, or undefined if no batch is unfinished. Rows from that key on must be ignored.
    */
-  async #aheadFrom(): Promise<Buffer | undefined> {
+  async #aheadFrom(bucket: string): Promise<Buffer | undefined> {
+    if (bucket !== 'key' && bucket !== 'meta') return undefined;
     for await (const { name, tree } of this.#file.tables()) {
       if (name.toString('latin1') === 'meta') return this.#file.get(tree, WRITTEN_AHEAD_KEY);
     }
@@ -365,6 +398,11 @@ class LmdbDatabase implements Database {
   async checkFreePages(use: PageUse): Promise<void> {
     const visit = (first: number, count: number) => use.visit(pageGroup(this, first, count));
     for await (const _rows of this.#file.rows(this.#file.meta.freePages, { visit }));
+  }
+
+  bytesAt(position: number, memory: Buffer): Buffer | Promise<Buffer> {
+    this.#pin?.touch();
+    return this.#file.bytesAt(position, memory);
   }
 
   isChanged(): Promise<boolean> {

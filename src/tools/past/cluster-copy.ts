@@ -1,30 +1,24 @@
 import { join } from 'node:path';
-import { keyText } from '../../base/bytes.js';
 import { runStep } from '../../base/operation.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import {
   type TemporaryDirectory,
   temporaryDirectory,
 } from '../../base/platform/files/temporary-directory.js';
-import { boundsOf, isWithin } from '../../base/range-bounds.js';
+import { boundsOf } from '../../base/range-bounds.js';
 import { CallError } from '../../client/errors.js';
 import type { FeedRange } from '../../client/feed/revision-feed.js';
 import { BATCH_REVISIONS } from '../../client/feed/watch-cost.js';
 import { GrpcCode } from '../../protocol/proto/errors.js';
 import { Event, Event_EventType, KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { SERVICES } from '../../protocol/proto/services.js';
-import type { Row } from '../../storage/backend/backend.js';
 import { FileAppender } from '../../storage/file-appender.js';
-import {
-  encodeRevisionKey,
-  isTombstoneKey,
-  mainRevisionOf,
-} from '../../storage/mvcc/revision-key.js';
+import { isTombstoneKey } from '../../storage/mvcc/revision-key.js';
 import type { Database } from '../../storage/offline/database.js';
 import { type Keyspace, openKeyspace } from '../../storage/offline/keyspace.js';
+import type { StoredChange } from '../../storage/offline/stored-change.js';
 import { openDatabase } from '../files/database/database.js';
-import { type KeyRow, keyRowOf } from '../files/keys/key-row.js';
-import { KeyRowIndex } from '../files/keys/key-row-index.js';
+import { FileIndex } from '../files/keys/index/file-index.js';
 import { downloadSnapshot, streamDestination } from '../files/snapshots/snapshot-download.js';
 import type { PastAccess } from './past-access.js';
 
@@ -39,7 +33,7 @@ export class ClusterCopy {
   readonly #directory: TemporaryDirectory;
   readonly #database: Database;
   readonly #keyspace: Keyspace;
-  #index: Promise<KeyRowIndex> | undefined;
+  readonly #index: FileIndex;
   /** The reads under way, and the owner until it lets go. The last one removes the copy. */
   #users = 1;
 
@@ -47,6 +41,7 @@ export class ClusterCopy {
     this.#directory = directory;
     this.#database = database;
     this.#keyspace = keyspace;
+    this.#index = new FileIndex(database, { temporary: directory.path });
   }
 
   /**
@@ -88,37 +83,27 @@ export class ClusterCopy {
 
   /** Yields the events that a watch would send, in batches of whole revisions. */
   async *events(range: FeedRange, from: number, to: number): AsyncGenerator<Event[]> {
-    const bounds = boundsOf(range);
+    const full: Event[][] = [];
     let [batch, bytes, lastRevision] = [[] as Event[], 0, 0];
-    for await (const rows of this.#rows(from)) {
-      for (const row of rows) {
-        const revision = mainRevisionOf(row[0]);
-        if (revision > to) return yield* batch.length > 0 ? [batch] : [];
-        if (revision < from || !isWithin(keyText(this.#keyspace.userKeyOf(row)), bounds)) continue;
-        if (revision > lastRevision && (batch.length >= BATCH_REVISIONS || bytes >= BATCH_BYTES)) {
-          yield batch;
-          [batch, bytes] = [[], 0];
-        }
-        batch.push(eventOf(row));
-        bytes += row[1].length;
-        lastRevision = revision;
+    const take = (change: StoredChange): void => {
+      const isFull = batch.length >= BATCH_REVISIONS || bytes >= BATCH_BYTES;
+      if (isFull && change.revision > lastRevision) {
+        full.push(batch);
+        [batch, bytes] = [[], 0];
       }
-    }
+      batch.push(eventOf(change));
+      bytes += change.end - change.start;
+      lastRevision = change.revision;
+    };
+    for await (const _ of this.#keyspace.scan({ keys: boundsOf(range), from, to }, take))
+      yield* full.splice(0);
+    yield* full;
     if (batch.length > 0) yield batch;
   }
 
-  /** Returns a key as it was at a revision. The first call sorts all keys. */
+  /** Returns a key as it was at a revision. The first call indexes all keys. */
   async keyAt(key: Buffer, revision: number): Promise<KeyValue | undefined> {
-    this.#index ??= this.#buildIndex();
-    const text = keyText(key);
-    let found: KeyRow | undefined;
-    for await (const row of (await this.#index).from(text)) {
-      if (row.key !== text || row.modRevision > revision) break;
-      found = row;
-    }
-    if (found === undefined || found.isDeleted) return undefined;
-    const value = await this.#keyspace.bucket?.get(encodeRevisionKey(found.modRevision, found.sub));
-    return value && KeyValue.decode(value);
+    return (await this.#index.lookUp([{ key, revision }], BATCH_BYTES))[0];
   }
 
   /** Keeps the copy until {@link release} is called once more. */
@@ -129,41 +114,15 @@ export class ClusterCopy {
 
   async release(): Promise<void> {
     if (--this.#users > 0) return;
-    // The read that has begun the index has reported its failure.
-    await (await this.#index?.catch(() => undefined))?.close();
+    await this.#index.close();
     await this.#database.close();
     await this.#directory.remove();
   }
-
-  /** Yields the rows from about a revision on. They are valid until the next ones are asked for. */
-  #rows(revision: number): AsyncIterable<readonly Row[]> | [] {
-    const from = encodeRevisionKey(revision, 0);
-    return this.#keyspace.bucket?.rows({ from, reuses: true }) ?? [];
-  }
-
-  async #buildIndex(): Promise<KeyRowIndex> {
-    const index = new KeyRowIndex(nodeFs, this.#directory.path);
-    try {
-      await index.fill(this.#keyRows());
-      return index;
-    } catch (error) {
-      await index.close();
-      throw error;
-    }
-  }
-
-  async *#keyRows(): AsyncGenerator<KeyRow[]> {
-    const { userKeyOf } = this.#keyspace;
-    for await (const rows of this.#rows(0))
-      yield rows.map((row) => keyRowOf(keyText(userKeyOf(row)), row));
-  }
 }
 
-function eventOf([rowKey, value]: Row): Event {
-  const kv = KeyValue.decode(Buffer.from(value));
-  if (!isTombstoneKey(rowKey)) return Event.create({ type: Event_EventType.PUT, kv });
-  const deleted = { ...kv, modRevision: mainRevisionOf(rowKey) };
-  return Event.create({ type: Event_EventType.DELETE, kv: deleted });
+function eventOf(change: StoredChange): Event {
+  const type = change.isDelete ? Event_EventType.DELETE : Event_EventType.PUT;
+  return Event.create({ type, kv: change.keyValue() });
 }
 
 /**

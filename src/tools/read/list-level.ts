@@ -8,7 +8,13 @@ import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { narrowPages } from '../sources/narrow-pages.js';
-import { type KeyPage, type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
+import {
+  type KeyPage,
+  type KeySource,
+  keyPages,
+  prefixRange,
+  type SourceRange,
+} from '../sources/source.js';
 
 const DEFAULT_ENTRIES = 1_000;
 /**
@@ -122,8 +128,8 @@ async function listNames(
 }
 
 /**
- * Adds up the exact size of every key, from summaries without the values. This is the way for
- * files. It is also used for a cluster with `minModRevision`, because each key must then be looked
+ * Adds up the exact size of every key. This is the way for files, which know the sizes without
+ * reading the values. It is also used for a cluster with `minModRevision`, because each key must then be looked
  * at.
  */
 async function listFile(
@@ -134,11 +140,15 @@ async function listFile(
 ): Promise<Level> {
   const revision = options.revision ?? (await source.revisions()).current;
   const tally = new Tally(options);
-  for await (const each of source.summaries(range, revision)) {
-    if (each.modRevision < (options.minModRevision ?? 0)) continue;
-    if (!tally.add(each.key, each.valueBytes, each)) break;
-    options.onCounted?.(each);
-    if (tally.keys % REPORT_KEYS === 0) report(tally.keys, 0);
+  const pages = keyPages(source, { range, revision, sizesOnly: true });
+  for await (const { keyValues, valueBytes } of pages) {
+    for (const [place, each] of keyValues.entries()) {
+      if (each.modRevision < (options.minModRevision ?? 0)) continue;
+      const bytes = valueBytes?.[place] ?? each.value.length;
+      if (!tally.add(keyText(each.key), bytes, each)) return tally.level(revision);
+      options.onCounted?.(each);
+      if (tally.keys % REPORT_KEYS === 0) report(tally.keys, 0);
+    }
   }
   return tally.level(revision);
 }

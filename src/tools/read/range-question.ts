@@ -1,8 +1,9 @@
 /**
  * The question behind `get` with `--from`, a time or a selection of Kubernetes objects. A running
  * cluster answers the request itself if it can. Otherwise the keys are read from the source, and
- * `answerRange` makes the response that a server would give. `read.ts` explains questions.
+ * `range-parts.ts` makes the response that a server would give. `read.ts` explains questions.
  */
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
 import { type ReadRange, scanKeys } from '../../client/key-scan.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
@@ -20,12 +21,16 @@ import { nothingSelected, requireKnownKinds } from '../decoding/selection-matche
 import { isJoined } from '../sources/abilities.js';
 import { requireKnownKey } from '../sources/gaps.js';
 import { selectedObjects, selectKeys } from '../sources/selected-objects.js';
-import { eachKey, type KeySource, type SourceRange } from '../sources/source.js';
+import type { KeySource, SourceRange } from '../sources/source.js';
 import { type SourceState, stateOf } from '../sources/source-diff.js';
 import type { Moment } from '../sources/time/moment.js';
 import { type TimeOptions, TimeReport } from '../sources/time/time-report.js';
+import { type RangeBatches, rangeBatches, whole } from './range-parts.js';
 import type { Question } from './read.js';
 import { TimeDoubts } from './time-doubts.js';
+
+/** The keys and values in one part of an answer. */
+const PART_BYTES = 256 * 1024;
 
 /** The calls to the source's cluster, if it has one. */
 export interface RangeServer {
@@ -56,9 +61,17 @@ interface RangeQuestionOptions extends Pick<TimeOptions, 'onNotice'> {
 }
 
 /**
- * Asks what a server would answer to a range request. The answer is yielded as one whole response.
+ * Consecutive keys of a response. Only the last part has its `count` and `more`. No part is empty,
+ * unless it is the only one.
  */
-export function rangeQuestion(options: RangeQuestionOptions): Question<RangeResponse, void> {
+export interface RangePart {
+  readonly response: RangeResponse;
+  readonly isFirst: boolean;
+  readonly isLast: boolean;
+}
+
+/** Asks what a server would answer to a range request. */
+export function rangeQuestion(options: RangeQuestionOptions): Question<RangePart, void> {
   const { scope, selection, server } = options;
   return {
     scope,
@@ -70,19 +83,40 @@ export function rangeQuestion(options: RangeQuestionOptions): Question<RangeResp
       const served =
         isLive && !selection ? await serve(options, source, request, header) : undefined;
       const state = { source, revision: request.revision || (header?.revision ?? 0) };
-      // Without an order, a server sorts only the first keys by name (`fetchLimitOf`). All keys are
-      // read here anyway, so the limit applies to the sorted whole.
-      const sorted = { ...request, sortOrder: request.sortOrder || SortOrder.ASCEND };
-      const response = served ?? {
-        header,
-        ...(await answerRange(keysOf(state, request, options), sorted)),
-      };
-      yield response;
-      for (const keyValue of response.kvs) doubts.onListed(keyValue);
+      const batches = served ? whole(served) : batchesOf(state, request, options);
+      // A cluster may compact the revision while a slow reader of the output holds up the listing.
+      const partBytes = isLive ? Number.POSITIVE_INFINITY : PART_BYTES;
+      for await (const part of inParts(served?.header ?? header, batches, partBytes)) {
+        yield part;
+        for (const keyValue of part.response.kvs) doubts.onListed(keyValue);
+      }
       const asked = { range: scope, selection, decoding: options.decoding };
       for (const each of await doubts.shortfalls(source, asked)) report(each);
     },
   };
+}
+
+/** Joins batches to parts of at least `partBytes`. A part waits until it is known not to be the last. */
+async function* inParts(
+  header: RangeResponse['header'],
+  batches: RangeBatches,
+  partBytes: number,
+): AsyncGenerator<RangePart> {
+  let [kvs, bytes, isFirst] = [[] as KeyValue[], 0, true];
+  for (let next = await batches.next(); ; next = await batches.next()) {
+    if (next.done) {
+      const { count, more } = next.value;
+      return yield { response: { header, kvs, count, more }, isFirst, isLast: true };
+    }
+    for (const keyValue of next.value) {
+      if (bytes >= partBytes) {
+        yield { response: { header, kvs, count: 0, more: false }, isFirst, isLast: false };
+        [kvs, bytes, isFirst] = [[], 0, false];
+      }
+      kvs.push(keyValue);
+      bytes += keyValue.key.length + keyValue.value.length;
+    }
+  }
 }
 
 async function headerOfFile(source: KeySource): Promise<RangeResponse['header']> {
@@ -151,21 +185,48 @@ async function timedRequest(
   return request;
 }
 
-async function* keysOf(
+async function* batchesOf(
   state: SourceState,
   request: RangeRequest,
-  { selection, prefix, decoding, onNotice }: RangeQuestionOptions,
-): AsyncGenerator<KeyValue> {
+  options: RangeQuestionOptions,
+): RangeBatches {
   const { source, revision } = state;
   // `stateOf` is called only because it throws if a file lacks the revision. A cluster is not
   // checked in advance, for two reasons. The read itself fails with etcd's own message. And if a
   // key has not changed since a compacted revision, its value at that revision can still be told.
   if (source.kind !== 'cluster') await stateOf(source, revision);
-  const range = { key: request.key, rangeEnd: request.rangeEnd };
-  if (selection === undefined) {
-    await requireKnownKey(source, range, revision);
-    return yield* eachKey(source, { range, revision });
+  if (options.selection !== undefined) {
+    const objects = selectedKeys(state, request, options.selection, options);
+    return yield* streamedRange(objects, request);
   }
+  await requireKnownKey(source, { key: request.key, rangeEnd: request.rangeEnd }, revision);
+  // Without an order, a server sorts only the first keys by name (`fetchLimitOf`). Here the limit
+  // applies to the sorted whole.
+  const sortOrder = request.sortOrder || SortOrder.ASCEND;
+  return yield* rangeBatches(state, { ...request, sortOrder });
+}
+
+/** Applies the limit to keys that are in their final order. */
+async function* streamedRange(keys: AsyncIterable<KeyValue>, request: RangeRequest): RangeBatches {
+  const limit = request.countOnly ? 0 : limitOf(request);
+  let count = 0;
+  for await (const keyValue of keys) {
+    if (++count > limit) continue;
+    const { key } = keyValue;
+    yield [
+      request.keysOnly ? { ...keyValue, key: Buffer.from(key), value: EMPTY_BYTES } : keyValue,
+    ];
+  }
+  return { count, more: !request.countOnly && count > limit };
+}
+
+async function* selectedKeys(
+  state: SourceState,
+  request: RangeRequest,
+  selection: Selection,
+  { prefix, decoding, onNotice }: RangeQuestionOptions,
+): AsyncGenerator<KeyValue> {
+  const { revision } = state;
   const keys = await selectKeys([state], selection, decoding);
   requireKnownKinds(keys);
   let isEmpty = true;

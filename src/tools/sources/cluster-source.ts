@@ -3,25 +3,22 @@ import type { Clock } from '../../base/platform/time/clock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Shortfall } from '../../base/shortfall.js';
 import type { TimeEvidence } from '../../base/time-span.js';
-import { hashOf } from '../../base/value-hash.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { unlessRefused } from '../../client/errors.js';
 import { compactedRevision } from '../../client/feed/past-events.js';
 import { etcdError, isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import type { LiveEntry } from '../files/keys/live-entries.js';
 import type { PastAccess } from '../past/past-access.js';
 import { PastReader } from '../past/past-reader.js';
 import type { CountingSource, RunningSource } from './abilities.js';
-import { summaryOf } from './entry-summary.js';
 import {
   ALL_KEYS,
   type ChangesRequest,
   changesOf,
-  fetchByKey,
+  type KeyLookup,
   type KeyPage,
-  keyPages,
+  lookUpByKey,
   type PageRequest,
   pageOfResponse,
   type RevisionSpan,
@@ -41,6 +38,8 @@ import {
 const SILENT_CALLS = 3;
 /** How long such a watch may send nothing if ordinary calls have no timeout. */
 const DEFAULT_SILENCE_MILLIS = 15_000;
+/** Keys that are read at the same time, which costs a cluster a fraction of asking in turn. */
+const CONCURRENT_READS = 32;
 
 export interface ClusterSourceOptions extends OperationOptions, Pick<PastAccess, 'onNotice'> {
   readonly client: Client;
@@ -117,14 +116,8 @@ export class ClusterSource implements CountingSource, RunningSource {
     return (await this.#client.kv.range(request, this.#callOptions())).count;
   }
 
-  async *summaries(range: SourceRange, revision?: number): AsyncGenerator<LiveEntry> {
-    for await (const { keyValues } of keyPages(this, { range, revision })) {
-      for (const keyValue of keyValues) yield summaryOf(keyValue, hashOf(keyValue.value));
-    }
-  }
-
-  fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]> {
-    return fetchByKey(this, entries, revision);
+  lookUp(lookups: readonly KeyLookup[]): Promise<(KeyValue | undefined)[]> {
+    return lookUpByKey(this, lookups, CONCURRENT_READS);
   }
 
   async identity(): Promise<SourceIdentity> {

@@ -1,34 +1,23 @@
-import { join } from 'node:path';
-import { EMPTY_BYTES, keyBytes } from '../../base/bytes.js';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { boundsOf, isWithin, type RangeBounds } from '../../base/range-bounds.js';
+import { boundsOf, type RangeBounds } from '../../base/range-bounds.js';
 import type { Shortfall } from '../../base/shortfall.js';
 import type { TimeEvidence } from '../../base/time-span.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import { Lease } from '../../protocol/proto/gen/leasepb/lease.js';
-import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import type { Row } from '../../storage/backend/backend.js';
-import {
-  encodeRevisionKey,
-  isTombstoneKey,
-  mainRevisionOf,
-} from '../../storage/mvcc/revision-key.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type Database, findBucket } from '../../storage/offline/database.js';
-import { openKeyspace } from '../../storage/offline/keyspace.js';
-import { DatabaseRowError } from '../../storage/offline/row-error.js';
+import type { StoredChange } from '../../storage/offline/stored-change.js';
 import { LeaseClocks } from '../decoding/lease-clocks.js';
-import { pageProgress } from '../files/database/file-hash.js';
-import { type KeyRow, keyRowOf } from '../files/keys/key-row.js';
-import { KeyRowIndex } from '../files/keys/key-row-index.js';
-import type { LiveEntry } from '../files/keys/live-entries.js';
+import { FileIndex } from '../files/keys/index/file-index.js';
 import type { UnsortedSource } from './abilities.js';
 import { damageShortfall } from './completeness.js';
-import { ReadableDatabase } from './readable-database.js';
+import { keyspaceOf, ReadableDatabase } from './readable-database.js';
 import {
   ALL_KEYS,
   type ChangesRequest,
+  type KeyLookup,
   type KeyPage,
-  keyAt,
+  PAGE_BYTES,
   type PageRequest,
   type SourceChange,
   type SourceIdentity,
@@ -36,6 +25,9 @@ import {
   type SourceRevisions,
   type TimesRequest,
 } from './source.js';
+
+/** Is in the key of each of Kubernetes' Leases. */
+const LEASES = Buffer.from('leases/');
 
 export interface DatabaseSourceOptions {
   readonly fs: Fs;
@@ -59,18 +51,8 @@ export interface DatabaseSourceOptions {
 }
 
 /**
- * The sorted keys of the database. `ReadableDatabase` switches to a temporary copy if the file is
- * changed or damaged, and an index fits only the file that it was built from. `generation` tells
- * which that was, see {@link ReadableDatabase.generation}.
- */
-interface Index {
-  readonly generation: number;
-  readonly rows: KeyRowIndex;
-}
-
-/**
  * A source that reads a database file. The rows of the file are sorted by revision, so the first
- * read in key order builds a {@link KeyRowIndex}. Reading changes does not need that index.
+ * read of a state builds a {@link FileIndex}. Reading changes does not need that index.
  *
  * The database is *replaced* by a temporary copy if a server writes to the file, or if the file
  * turns out to be damaged (`readable-database.ts`). The index is then built again.
@@ -83,12 +65,10 @@ export class DatabaseSource implements UnsortedSource {
   readonly #options: DatabaseSourceOptions;
   #scope: RangeBounds;
   readonly #database: ReadableDatabase;
-  #index: Promise<Index> | undefined;
-  /**
-   * All indexes created so far. Unfinished indexes and indexes of replaced databases are kept,
-   * because reads may still use them.
-   */
-  readonly #created: KeyRowIndex[] = [];
+  /** The index of each database, for the present scope. */
+  #indexes = new WeakMap<Database, FileIndex>();
+  /** All indexes created so far, also those of replaced databases, because reads may still use them. */
+  readonly #created: FileIndex[] = [];
   readonly #closing = new AbortController();
   readonly #hashCheck: Promise<void> | undefined;
 
@@ -133,60 +113,49 @@ export class DatabaseSource implements UnsortedSource {
     return this.#database.read(identityOf);
   }
 
-  async page({ range, limit, keysOnly = false, ...request }: PageRequest): Promise<KeyPage> {
-    for (;;) {
-      const { generation, rows } = await this.#rows();
-      const revision = await this.#resolve(request.revision);
-      const { found, rest } = await pageOf(rows, range, revision, limit);
-      const keyValues = keysOnly
-        ? found.map(withoutValue)
-        : await this.#database.read((database) => fetchAll(database, found));
-      // If the database was replaced meanwhile, read again, because its revisions may differ.
-      if (generation === this.#database.generation) return { revision, keyValues, rest };
-    }
+  page({ range, sizesOnly, ...request }: PageRequest): Promise<KeyPage> {
+    const keysOnly = request.keysOnly || sizesOnly;
+    return this.#database.read(async (database) => {
+      const revision = readable(await revisionsOf(database), request.revision);
+      const wanted = { ...request, bounds: boundsOf(range), revision, keysOnly };
+      const { next, ...page } = await this.#indexOf(database).page(wanted);
+      return { ...page, revision, rest: next && { ...range, key: next } };
+    });
   }
 
   async pageSoFar({ range, limit }: PageRequest): Promise<KeyPage> {
-    const rows = this.#created.at(-1);
-    const revision = Number.POSITIVE_INFINITY;
-    if (rows === undefined) return { revision, keyValues: [], rest: undefined };
-    const { found, rest } = await pageOf(rows, range, revision, limit);
-    return { revision, keyValues: found.map(withoutValue), rest };
+    const { keyValues = [], next } = this.#created.at(-1)?.preview(boundsOf(range), limit) ?? {};
+    return { revision: Number.POSITIVE_INFINITY, keyValues, rest: next && { ...range, key: next } };
   }
 
-  async count(range: SourceRange, revision?: number): Promise<number> {
-    let count = 0;
-    for await (const _row of this.summaries(range, revision)) count++;
-    return count;
+  count(range: SourceRange, wanted?: number): Promise<number> {
+    return this.#database.read(async (database) => {
+      const revision = readable(await revisionsOf(database), wanted);
+      return this.#indexOf(database).count({ bounds: boundsOf(range), revision });
+    });
   }
 
-  async fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]> {
-    const found = await this.#database.read((database) => fetchInOrder(database, entries));
-    const keyValues: KeyValue[] = [];
-    for (const [index, { key }] of entries.entries()) {
-      // If the database was replaced by a newer one, the row may be gone.
-      const keyValue = found[index] ?? (await keyAt(this, keyBytes(key), revision));
-      if (keyValue !== undefined) keyValues.push(keyValue);
-    }
-    return keyValues;
+  lookUp(lookups: readonly KeyLookup[]): Promise<(KeyValue | undefined)[]> {
+    return this.#database.read(async (database) => {
+      const revisions = await revisionsOf(database);
+      for (const { revision } of lookups) readable(revisions, revision);
+      return this.#indexOf(database).lookUp(lookups, PAGE_BYTES);
+    });
   }
 
-  async *summaries(range: SourceRange, atRevision?: number): AsyncGenerator<KeyRow> {
-    const { rows } = await this.#rows();
-    yield* visible(rows, boundsOf(range), await this.#resolve(atRevision));
-  }
-
-  async *changes({ range, from = 0, to }: ChangesRequest): AsyncGenerator<SourceChange[]> {
+  async *changes(request: ChangesRequest): AsyncGenerator<SourceChange[]> {
+    const { range, from = 0, to, keyFilter, filter } = request;
     const { current, compacted } = await this.revisions();
     if (from > 0 && from <= compacted) throw etcdError('Compacted');
-    const first = Math.max(from, compacted + 1);
-    const last = to ?? current;
-    const bounds = boundsOf(range);
-    yield* this.#database.rows((key, row) => {
-      const revision = mainRevisionOf(row[0]);
-      const isWanted = revision >= first && revision <= last && isWithin(key, bounds);
-      return isWanted ? changeOf(copyOf(row)) : undefined;
-    }, this.#options.onProgress);
+    const isWanted = (change: StoredChange): boolean =>
+      (keyFilter?.(change.key) ?? true) && (filter?.(change.key, change.value) ?? true);
+    yield* this.#database.changes({
+      keys: boundsOf(range),
+      from: Math.max(from, compacted + 1),
+      to: to ?? current,
+      pick: (change) => (isWanted(change) ? changeOf(change) : undefined),
+      onProgress: this.#options.onProgress,
+    });
   }
 
   leaseSeconds(id: bigint): Promise<number | undefined> {
@@ -203,10 +172,10 @@ export class DatabaseSource implements UnsortedSource {
     const stored = await storedTimes?.(request);
     if (stored !== undefined) yield stored;
     const clocks = new LeaseClocks(request.decoding);
-    const renewals = this.#database.rows(
-      (key, row) => (key.includes('leases/') ? changeOf(copyOf(row)) : undefined),
+    const renewals = this.#database.changes({
+      pick: (change) => (change.key.includes(LEASES) ? changeOf(change) : undefined),
       onProgress,
-    );
+    });
     for await (const changes of renewals) {
       for (const { isDelete, keyValue } of changes) {
         clocks.see(keyValue.key, isDelete ? undefined : keyValue.value, keyValue.modRevision);
@@ -219,74 +188,40 @@ export class DatabaseSource implements UnsortedSource {
     const all = boundsOf(ALL_KEYS);
     if (this.#scope.start <= all.start && this.#scope.end === undefined) return;
     this.#scope = all;
-    this.#index = undefined;
+    this.#indexes = new WeakMap();
   }
 
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#hashCheck?.catch(() => {});
-    await this.#index?.catch(() => undefined);
-    for (const rows of this.#created) await rows.close();
+    for (const index of this.#created) await index.close();
     await this.#database.close();
   }
 
-  /** @throws EtcdError FutureRev, Compacted */
-  async #resolve(requested: number | undefined): Promise<number> {
-    const { current, compacted } = await this.revisions();
-    const revision = requested ?? current;
-    if (revision > current) throw etcdError('FutureRev');
-    if (revision < compacted) throw etcdError('Compacted');
-    return revision;
-  }
-
-  /** Returns the index. Builds it at the first call, and again if the database was replaced. */
-  async #rows(): Promise<Index> {
-    this.#index ??= this.#buildIndex();
-    const building = this.#index;
-    const index = await building;
-    if (index.generation === this.#database.generation) return index;
-    if (this.#index === building) this.#index = undefined;
-    return this.#rows();
-  }
-
-  #buildIndex(): Promise<Index> {
-    const { fs, temporary, onProgress } = this.#options;
-    const building = this.#database.read(async (database): Promise<Index> => {
-      const { generation } = this.#database;
-      const directory = join(temporary, `index-${this.#created.length}`);
-      await fs.makeDirectory(directory, { recursive: true, mode: 0o700 });
-      const rows = new KeyRowIndex(fs, directory);
-      this.#created.push(rows);
-      await rows.fill(this.#keyRows(database, onProgress));
-      return { generation, rows };
-    });
-    // A failed build is not retried, because every attempt leaves a temporary file behind until the
-    // source is closed.
-    building.catch(() => {});
-    return building;
-  }
-
-  /** Yields the rows within the scope, in revision order. */
-  async *#keyRows(
-    database: Database,
-    onProgress: DatabaseSourceOptions['onProgress'],
-  ): AsyncGenerator<KeyRow[]> {
-    const { bucket, userKeyOf } = await openKeyspace(database);
-    const visit = pageProgress(database, onProgress);
-    for await (const rows of bucket?.rows({ visit, reuses: true }) ?? []) {
-      if (this.#closing.signal.aborted) return;
-      const inScope: KeyRow[] = [];
-      for (const row of rows) {
-        const key = userKeyOf(row).toString('latin1');
-        if (isWithin(key, this.#scope)) inScope.push(keyRowOf(key, row));
-      }
-      yield inScope;
-    }
+  #indexOf(database: Database): FileIndex {
+    const known = this.#indexes.get(database);
+    if (known !== undefined) return known;
+    const { temporary, onProgress } = this.#options;
+    const { signal } = this.#closing;
+    const index = new FileIndex(database, { temporary, scope: this.#scope, onProgress, signal });
+    this.#indexes.set(database, index);
+    this.#created.push(index);
+    return index;
   }
 }
 
+/**
+ * Returns the wanted revision, by default the current one.
+ * @throws EtcdError FutureRev, Compacted
+ */
+function readable({ current, compacted }: SourceRevisions, revision: number = current): number {
+  if (revision > current) throw etcdError('FutureRev');
+  if (revision < compacted) throw etcdError('Compacted');
+  return revision;
+}
+
 async function revisionsOf(database: Database): Promise<SourceRevisions> {
-  const { currentRevision, compactRevision } = await openKeyspace(database);
+  const { currentRevision, compactRevision } = await keyspaceOf(database);
   return { current: currentRevision, compacted: Math.max(0, compactRevision) };
 }
 
@@ -307,83 +242,6 @@ async function identityOf(database: Database): Promise<SourceIdentity> {
   return { members, position: index > 0 ? { revision, term, index } : undefined };
 }
 
-/** Returns the first `limit` rows of a range at a revision, and the rest of the range. */
-async function pageOf(
-  rows: KeyRowIndex,
-  range: SourceRange,
-  revision: number,
-  limit: number,
-): Promise<{ found: KeyRow[]; rest: SourceRange | undefined }> {
-  const found: KeyRow[] = [];
-  for await (const row of visible(rows, boundsOf(range), revision)) {
-    found.push(row);
-    if (found.length > limit) break;
-  }
-  const next = found.length > limit ? found.pop() : undefined;
-  return { found, rest: next && { key: keyBytes(next.key), rangeEnd: range.rangeEnd } };
-}
-
-/** Yields, for each key, the row that is visible at `revision`. */
-async function* visible(
-  rows: KeyRowIndex,
-  { start, end }: RangeBounds,
-  revision: number,
-): AsyncGenerator<KeyRow> {
-  let last: KeyRow | undefined;
-  for await (const row of rows.from(start)) {
-    if (end !== undefined && row.key >= end) break;
-    if (last !== undefined && last.key !== row.key) {
-      if (!last.isDeleted) yield last;
-      last = undefined;
-    }
-    if (row.modRevision <= revision) last = row;
-  }
-  if (last !== undefined && !last.isDeleted) yield last;
-}
-
-/**
- * Fetches the rows of index entries in file order, so that neighbouring rows are read together.
- * Rows that do not exist are missing from the result.
- */
-async function fetchInOrder(
-  database: Database,
-  entries: readonly LiveEntry[],
-): Promise<(KeyValue | undefined)[]> {
-  const bucket = await findBucket(database, 'key');
-  const found: (KeyValue | undefined)[] = [];
-  const order = [...entries.entries()].sort(([, a], [, b]) => a.modRevision - b.modRevision);
-  for (const [index, { modRevision, sub = 0 }] of order) {
-    const value = await bucket?.get(encodeRevisionKey(modRevision, sub));
-    found[index] = value && KeyValue.decode(value);
-  }
-  return found;
-}
-
-async function fetchAll(database: Database, rows: readonly KeyRow[]): Promise<KeyValue[]> {
-  const bucket = await findBucket(database, 'key');
-  const found: KeyValue[] = [];
-  for (const { modRevision, sub } of rows) {
-    const rowKey = encodeRevisionKey(modRevision, sub);
-    const value = await bucket?.get(rowKey);
-    if (value === undefined) {
-      throw new DatabaseRowError(database.path, 'key', rowKey, 'the row is missing');
-    }
-    found.push(KeyValue.decode(value));
-  }
-  return found;
-}
-
-function withoutValue({ key, createRevision, modRevision, version, lease }: KeyRow): KeyValue {
-  const value = EMPTY_BYTES;
-  return { key: keyBytes(key), createRevision, modRevision, version, value, lease };
-}
-
-function copyOf([key, value]: Row): Row {
-  return [Buffer.from(key), Buffer.from(value)];
-}
-
-function changeOf([rowKey, value]: Row): SourceChange {
-  const keyValue = KeyValue.decode(value);
-  if (!isTombstoneKey(rowKey)) return { isDelete: false, keyValue };
-  return { isDelete: true, keyValue: { ...keyValue, modRevision: mainRevisionOf(rowKey) } };
+function changeOf(change: StoredChange): SourceChange {
+  return { isDelete: change.isDelete, keyValue: change.keyValue() };
 }

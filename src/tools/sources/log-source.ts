@@ -8,7 +8,6 @@ import { ToolError } from '../../base/tool-error.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { isComplete } from '../../storage/offline/log-outline.js';
-import type { LiveEntry } from '../files/keys/live-entries.js';
 import { isMemberFileError } from '../files/members/member-file-error.js';
 import { MemberLog } from '../replay/outcomes/member-log.js';
 import { writeHistory } from '../replay/state/replayed-file.js';
@@ -21,7 +20,9 @@ import { recordedTimes } from './recorded-times.js';
 import {
   ALL_KEYS,
   type ChangesRequest,
+  type KeyLookup,
   type KeyPage,
+  lookUpByKey,
   type PageRequest,
   type RequestOrigin,
   type SourceChange,
@@ -184,14 +185,20 @@ export class LogSource implements LoggedSource, UnsortedSource {
     return source.count(range, revision);
   }
 
-  async *summaries(range: SourceRange, wanted?: number): AsyncGenerator<LiveEntry> {
-    const [source, revision] = await this.#sourceAt(wanted, range);
-    yield* source.summaries(range, revision);
-  }
-
-  async fetch(entries: readonly LiveEntry[], wanted: number): Promise<KeyValue[]> {
-    const [source, revision = wanted] = await this.#sourceAt(wanted, undefined);
-    return source.fetch(entries, revision);
+  /** Passes on the first lookups that one of the two databases answers by itself. */
+  async lookUp(lookups: readonly KeyLookup[]): Promise<(KeyValue | undefined)[]> {
+    const [first] = lookups;
+    if (first === undefined) return [];
+    const upTo = (isOther: (lookup: KeyLookup) => boolean): readonly KeyLookup[] => {
+      const end = lookups.findIndex(isOther);
+      return end < 0 ? lookups : lookups.slice(0, end);
+    };
+    const [source, revision = first.revision] = await this.#sourceAt(first.revision, undefined);
+    const logEnd = this.#logRange?.end ?? 0;
+    if (source === this.database) return source.lookUp(upTo((each) => each.revision < logEnd));
+    if (!first.isListed) return lookUpByKey(this, lookups, 1);
+    const listed = upTo((each) => !each.isListed || each.revision !== first.revision);
+    return source.lookUp(listed.map(({ key }) => ({ key, revision })));
   }
 
   async *changes(request: ChangesRequest): AsyncGenerator<readonly SourceChange[]> {
@@ -205,7 +212,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
       await this.#reportUncertainties(uncertainties.filter((each) => affectsChanges(each, wanted)));
       const deletions = uncertainties.filter((each) => isDeletionOfUnnamedKeys(each, wanted));
       this.#reportUnnamedKeys(deletions, logRange.first, request);
-      yield* source.changes({ range, from: first, to: last });
+      yield* source.changes({ ...request, from: first, to: last });
       if (to <= logRange.end) return;
     }
     const rest =

@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import type { KeyText } from '../../base/bytes.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { requireRoom } from '../../base/platform/files/room.js';
 import { withOpenFile } from '../../base/platform/files/whole-file.js';
@@ -9,10 +8,10 @@ import {
   DatabaseChangedError,
   isDatabaseDamage,
   isStillReadableAndChanged,
-  type Row,
 } from '../../storage/offline/database.js';
-import { openKeyspace } from '../../storage/offline/keyspace.js';
+import { type ChangeScan, type Keyspace, openKeyspace } from '../../storage/offline/keyspace.js';
 import { DatabaseRowError } from '../../storage/offline/row-error.js';
+import type { StoredChange } from '../../storage/offline/stored-change.js';
 import { SnapshotChecksumError, verifyTrailingHash } from '../../storage/snap/snapshot-checksum.js';
 import { databasePath, openDatabase, withDatabase } from '../files/database/database.js';
 import { pageProgress } from '../files/database/file-hash.js';
@@ -25,6 +24,21 @@ const MAX_COPIES = 5;
 /** Limits of a batch of rows. */
 const BATCH_ROWS = 1000;
 const BATCH_BYTES = 4 * 1024 * 1024;
+
+export interface PickedChanges<T> extends Omit<ChangeScan, 'visit'> {
+  /** Returns undefined for a change that is left out. */
+  pick(change: StoredChange): T | undefined;
+  readonly onProgress?: ((read: number, total: number) => void) | undefined;
+}
+
+/** An open database keeps showing one commit, so its revisions are read only once. */
+const keyspaces = new WeakMap<Database, Promise<Keyspace>>();
+
+export function keyspaceOf(database: Database): Promise<Keyspace> {
+  const keyspace = keyspaces.get(database) ?? openKeyspace(database);
+  keyspaces.set(database, keyspace);
+  return keyspace;
+}
 
 /**
  * A database that stays readable. If a server writes to the file, reading continues in a temporary
@@ -77,7 +91,7 @@ export class ReadableDatabase {
       const path = await salvageDatabase(fs, file, directory, (each) => damage.push(each));
       const salvaged = new ReadableDatabase(fs, temporary, await openDatabase(fs, path));
       salvaged.damage.push(...damage);
-      if ((await salvaged.read(openKeyspace)).currentRevision > 1) return salvaged;
+      if ((await salvaged.read(keyspaceOf)).currentRevision > 1) return salvaged;
       await salvaged.close();
     } catch (error) {
       if (!isDatabaseDamage(error)) throw error;
@@ -103,10 +117,7 @@ export class ReadableDatabase {
     }
   }
 
-  /**
-   * Counts how often the database was replaced by a temporary one. What was read in an earlier
-   * generation may not match the present database.
-   */
+  /** Counts how often the database was replaced by a temporary one. */
   get generation(): number {
     return this.#replaced.length;
   }
@@ -134,20 +145,16 @@ export class ReadableDatabase {
   }
 
   /**
-   * Yields what `pick` returns for the rows of the bucket `key`, in revision order. If the database
-   * is replaced meanwhile, continues with the new one.
-   * @param pick returns undefined for rows to leave out; it must not keep the row itself
+   * Yields what `pick` returns for some changes, in revision order. If the database is replaced
+   * meanwhile, continues with the new one.
    */
-  async *rows<T>(
-    pick: (key: KeyText, row: Row) => T | undefined,
-    onProgress?: ((read: number, total: number) => void) | undefined,
-  ): AsyncGenerator<T[]> {
-    const position: RowPosition = { after: undefined };
+  async *changes<T>(wanted: PickedChanges<T>): AsyncGenerator<T[]> {
+    const position: ScanPosition = { from: wanted.from ?? 0 };
     for (;;) {
       const database = this.#database;
       let failure: unknown;
       try {
-        const isFinished = yield* pickedRows(database, position, pick, onProgress);
+        const isFinished = yield* pickedChanges(database, position, wanted);
         if (isFinished) return;
       } catch (error) {
         failure = error;
@@ -195,40 +202,41 @@ export class ReadableDatabase {
   }
 }
 
-/** How far the rows have been yielded, so that a replaced database can continue there. */
-interface RowPosition {
-  /** The key of the last row in the bucket `key` that has been dealt with. */
-  after: Buffer | undefined;
+/** How far the changes have been yielded, so that a replaced database can continue there. */
+interface ScanPosition {
+  /** The revision of the next change, and the first position in that transaction. */
+  from: number;
+  sub?: number;
 }
 
 /**
- * Yields batches for {@link ReadableDatabase.rows} from one database, and moves the position on.
+ * Yields batches for {@link ReadableDatabase.changes} from one database, and moves the position on.
  * Returns false if a server has written to the database meanwhile. The batch that was being
  * collected is then dropped, because it may come from overwritten pages.
  */
-async function* pickedRows<T>(
+async function* pickedChanges<T>(
   database: Database,
-  position: RowPosition,
-  pick: (key: KeyText, row: Row) => T | undefined,
-  onProgress: ((read: number, total: number) => void) | undefined,
+  position: ScanPosition,
+  { pick, onProgress, ...wanted }: PickedChanges<T>,
 ): AsyncGenerator<T[], boolean> {
-  const { bucket, userKeyOf } = await openKeyspace(database);
+  const { from, sub = 0 } = position;
+  const next = { from, sub };
   let picked: T[] = [];
   let bytes = 0;
+  const take = (change: StoredChange): void => {
+    if (change.revision === from && change.sub < sub) return;
+    next.from = change.revision;
+    next.sub = change.sub + 1;
+    const item = pick(change);
+    if (item === undefined) return;
+    picked.push(item);
+    bytes += change.end - change.start;
+  };
   const visit = pageProgress(database, onProgress);
-  for await (const rows of bucket?.rows({ visit, reuses: true }) ?? []) {
-    const { after } = position;
-    for (const row of rows) {
-      if (after !== undefined && row[0].compare(after) <= 0) continue;
-      const item = pick(userKeyOf(row).toString('latin1'), row);
-      if (item === undefined) continue;
-      picked.push(item);
-      bytes += row[1].length;
-    }
+  for await (const _ of (await keyspaceOf(database)).scan({ ...wanted, from, visit }, take)) {
     if (picked.length < BATCH_ROWS && bytes < BATCH_BYTES) continue;
     if (await database.isChanged()) return false;
-    const last = rows.at(-1);
-    if (last !== undefined) position.after = Buffer.from(last[0]);
+    Object.assign(position, next);
     yield picked;
     picked = [];
     bytes = 0;

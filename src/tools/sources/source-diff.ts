@@ -1,21 +1,32 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
-import { differenceOf, type Equality, joinKeys, type KeyDifference } from '../../base/key-join.js';
+import {
+  differenceOf,
+  type Equality,
+  joinKeys,
+  type KeyDifference,
+  type KeyPair,
+} from '../../base/key-join.js';
+import { FROM_KEY_END } from '../../base/key-range.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import type { LiveEntry } from '../files/keys/live-entries.js';
 import { extendTo, isRunning, sourceAt } from './abilities.js';
-import { summaryOf } from './entry-summary.js';
 import { GapError, gapAround } from './gaps.js';
-import { type KeySource, keyAt, keyPages, type SourceRange } from './source.js';
+import {
+  eachKey,
+  type KeySource,
+  keyAt,
+  PAGE_BYTES,
+  type SourceRange,
+  withValues,
+} from './source.js';
 
 /*
- * Compares two states, of one source or of two, as `diff` does. Both are listed in key order with
- * hashes in place of values, and only the values of the keys that differ are fetched.
+ * Compares two states, of one source or of two, as `diff` does. Both are listed in key order. For
+ * two states of one cluster, only the values of the keys that have changed are fetched.
  */
 
-/** Maximum number of keys and bytes in a batch of differences whose values are fetched together. */
+/** Maximum number of differences in a batch. */
 const BATCH_KEYS = 1_000;
-const BATCH_BYTES = 4 * 1024 * 1024;
 /** Number of differences fetched together if the sizes of their values are not known. */
 const BATCH_UNKNOWN = 16;
 /** From this many keys on, a cluster's changes tell which to compare, if at most this share. */
@@ -54,28 +65,42 @@ export async function* sourceDifferences(
   const touched = isOneCluster ? await fewTouchedKeys(before, after, range) : undefined;
   if (touched !== undefined)
     return yield* differencesAmong(touched, [before, after], equality, signal);
-  const entriesOf = ({ source, revision }: SourceState): AsyncIterable<LiveEntry> =>
-    isOneCluster ? entriesByRevision(source, range, revision) : source.summaries(range, revision);
-  const batchKeys = isOneCluster ? BATCH_UNKNOWN : BATCH_KEYS;
-  let waiting: KeyDifference<LiveEntry>[] = [];
-  let bytes = 0;
-  const fetch = async (): Promise<ContentDifference[]> => {
-    const found = await withContents(waiting, before, after);
-    waiting = [];
-    bytes = 0;
+  // A log says that a key may be missing only if it is listed, not if it is looked up.
+  const listed = isOneCluster || range.rangeEnd.length > 0 ? range : rangeOfOne(range.key);
+  const keysOf = ({ source, revision }: SourceState): AsyncIterable<KeyValue> =>
+    eachKey(source, { range: listed, revision, keysOnly: isOneCluster });
+  // Without the values, only the revisions can show that a key is unchanged.
+  const pairs = joinKeys(keysOf(before), keysOf(after), isOneCluster ? 'revisions' : equality);
+  for await (const batch of inBatches(pairs, isOneCluster ? BATCH_UNKNOWN : BATCH_KEYS, signal)) {
+    const found = isOneCluster ? await withContents(batch, before, after) : batch;
     // A key may have been changed, and then have got its old content back.
-    return found.filter(
+    yield found.filter(
       (each) => !each.before || !each.after || differenceOf(each.before, each.after, equality),
     );
-  };
-  for await (const pair of joinKeys(entriesOf(before), entriesOf(after), equality)) {
-    signal?.throwIfAborted();
-    if (pair.kind === 'equal') continue;
-    waiting.push(pair);
-    bytes += (pair.before?.valueBytes ?? 0) + (pair.after?.valueBytes ?? 0);
-    if (waiting.length === batchKeys || bytes >= BATCH_BYTES) yield await fetch();
   }
-  yield await fetch();
+}
+
+function rangeOfOne(key: Buffer): SourceRange {
+  return { key, rangeEnd: Buffer.concat([key, FROM_KEY_END]) };
+}
+
+/** Yields the pairs that differ. The last batch may be empty. */
+async function* inBatches(
+  pairs: AsyncIterable<KeyPair<KeyValue>>,
+  batchKeys: number,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<ContentDifference[]> {
+  let [batch, bytes] = [[] as ContentDifference[], 0];
+  for await (const { kind, key, before, after } of pairs) {
+    signal?.throwIfAborted();
+    if (kind === 'equal') continue;
+    batch.push({ kind, key, before, after });
+    bytes += (before?.value.length ?? 0) + (after?.value.length ?? 0);
+    if (batch.length < batchKeys && bytes < PAGE_BYTES) continue;
+    yield batch;
+    [batch, bytes] = [[], 0];
+  }
+  yield batch;
 }
 
 /**
@@ -121,22 +146,8 @@ async function* differencesAmong(
   }
 }
 
-/**
- * Yields entries that have the key's mod_revision in place of a hash of its value. An unchanged key
- * has the same mod_revision in both states.
- */
-async function* entriesByRevision(
-  source: KeySource,
-  range: SourceRange,
-  revision: number,
-): AsyncGenerator<LiveEntry> {
-  for await (const { keyValues } of keyPages(source, { range, revision, keysOnly: true })) {
-    for (const keyValue of keyValues) yield summaryOf(keyValue, String(keyValue.modRevision));
-  }
-}
-
 async function withContents(
-  found: readonly KeyDifference<LiveEntry>[],
+  found: readonly ContentDifference[],
   before: SourceState,
   after: SourceState,
 ): Promise<ContentDifference[]> {
@@ -150,18 +161,20 @@ async function withContents(
   );
   return found.map(({ kind, key }) => ({
     kind,
-    key: keyBytes(key),
-    before: old.get(key),
-    after: current.get(key),
+    key,
+    before: old.get(keyText(key)),
+    after: current.get(keyText(key)),
   }));
 }
 
 async function contentsOf(
   { source, revision }: SourceState,
-  entries: readonly LiveEntry[],
+  listed: readonly KeyValue[],
 ): Promise<Map<KeyText, KeyValue>> {
-  const keyValues = await source.fetch(entries, revision);
-  return new Map(keyValues.map((keyValue) => [keyText(keyValue.key), keyValue]));
+  const contents = new Map<KeyText, KeyValue>();
+  for await (const keyValues of withValues(source, listed, revision))
+    for (const keyValue of keyValues) contents.set(keyText(keyValue.key), keyValue);
+  return contents;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, keyBytes } from '../../base/bytes.js';
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { LogPosition } from '../../base/history-match.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
 import type { RangeBounds } from '../../base/range-bounds.js';
@@ -7,7 +7,7 @@ import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcds
 import { type Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { CountedChanges, RevisionSpan, SourceChange } from '../files/keys/changes.js';
-import type { LiveEntry } from '../files/keys/live-entries.js';
+import type { BytesFilter, KeyAtRevision } from '../files/keys/index/file-index.js';
 import type { CheckedSource } from './completeness.js';
 
 /*
@@ -29,7 +29,7 @@ export interface SourceRange {
 export const ALL_KEYS: SourceRange = { key: FROM_KEY_END, rangeEnd: FROM_KEY_END };
 
 export { prefixRange } from '../../base/key-range.js';
-export type { CountedChanges, RevisionSpan, SourceChange };
+export type { BytesFilter, CountedChanges, RevisionSpan, SourceChange };
 
 /** Returns the rest of a range after `key`. */
 function rangeAfter({ rangeEnd }: SourceRange, key: Uint8Array): SourceRange {
@@ -81,6 +81,18 @@ export interface PageRequest {
   readonly limit: number;
   /** Whether to leave the values empty, which is much faster. Default: false. */
   readonly keysOnly?: boolean | undefined;
+  /**
+   * Whether only the sizes of the values are needed. A file then leaves them empty, and gives
+   * {@link KeyPage.valueBytes}. Default: false.
+   */
+  readonly sizesOnly?: boolean | undefined;
+  /** A source that knows the sizes beforehand ends the page once its values have this size. */
+  readonly maxBytes?: number | undefined;
+  /**
+   * The caller needs only the keys that pass this test. A file leaves the others out without decoding
+   * them, while a cluster returns all. All pages of a listing should pass the same function.
+   */
+  readonly filter?: BytesFilter | undefined;
 }
 
 /** One page of a range's keys, as they were at one revision. */
@@ -88,6 +100,8 @@ export interface KeyPage {
   readonly revision: number;
   /** Sorted by key. */
   readonly keyValues: readonly KeyValue[];
+  /** The size of each value, if the source has left the values out. */
+  readonly valueBytes?: readonly number[] | undefined;
   /** The part of the range that was not read; undefined after the last key. */
   readonly rest: SourceRange | undefined;
 }
@@ -136,6 +150,8 @@ export interface ChangesRequest {
    * called long before a change is yielded, so its answer for a key must not change.
    */
   readonly keyFilter?: ((key: Buffer) => boolean) | undefined;
+  /** As in a {@link PageRequest}. The value of a deletion is empty. */
+  readonly filter?: BytesFilter | undefined;
   /**
    * For showing progress: is called with the size of each file of stored changes that has been read
    * or skipped.
@@ -193,16 +209,26 @@ export interface TimesRequest {
   readonly revisions?: RevisionSpan | undefined;
 }
 
+/** A key that is wanted as it was at a revision. */
+export interface KeyLookup extends KeyAtRevision {
+  /**
+   * Set if a page of that revision has listed the key. It is then read as the page would, even if a log
+   * leaves its value in doubt.
+   */
+  readonly isListed?: boolean | undefined;
+}
+
 /** The keys as they were at a revision. */
 interface KeyStates {
   revisions(): Promise<SourceRevisions>;
   page(request: PageRequest): Promise<KeyPage>;
   /** Counts the keys of a range. */
   count(range: SourceRange, revision?: number | undefined): Promise<number>;
-  /** Yields the keys of a range at a revision, in order, with hashes instead of values. */
-  summaries(range: SourceRange, revision?: number | undefined): AsyncIterable<LiveEntry>;
-  /** Fetches the values for entries that {@link summaries} yielded at `revision`. */
-  fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]>;
+  /**
+   * Returns the values of the first lookups: of at least one, and of as many more as suit the source.
+   * A key that did not exist is undefined. Most callers use {@link keysAt}.
+   */
+  lookUp(lookups: readonly KeyLookup[]): Promise<(KeyValue | undefined)[]>;
   /** Returns the TTL that a lease was granted with, or undefined if the source lacks the lease. */
   leaseSeconds(id: bigint): Promise<number | undefined>;
   /** Makes all keys readable, if the source was opened for some only. */
@@ -245,27 +271,51 @@ export async function keyAt(
   return (await source.page({ range, revision, limit: 1 })).keyValues[0];
 }
 
-/** Number of keys that are read at the same time. */
-const CONCURRENT_READS = 16;
+/** Maximum number of keys that a source is asked for at once. */
+const MAX_LOOKUPS = 4_096;
 
-/** Implements {@link KeySource.fetch} with one read for each key. */
-export async function fetchByKey(
-  source: Pick<KeySource, 'page'>,
-  entries: readonly Pick<LiveEntry, 'key'>[],
-  revision: number,
-): Promise<KeyValue[]> {
-  const found: (KeyValue | undefined)[] = [];
-  for (let at = 0; at < entries.length; at += CONCURRENT_READS) {
-    const some = entries.slice(at, at + CONCURRENT_READS);
-    const reads = some.map(({ key }) => keyAt(source, keyBytes(key), revision));
-    found.push(...(await Promise.all(reads)));
+/**
+ * Like {@link keyAt} for many keys, at a fraction of the cost. Yields each lookup with its value, in
+ * their order, and in batches of a few megabytes.
+ */
+export async function* keysAt<Lookup extends KeyLookup>(
+  source: Pick<KeySource, 'lookUp'>,
+  lookups: readonly Lookup[],
+): AsyncGenerator<[Lookup, KeyValue | undefined][]> {
+  for (let at = 0, width = MAX_LOOKUPS; at < lookups.length; ) {
+    const asked = lookups.slice(at, at + width);
+    const found = await source.lookUp(asked);
+    yield found.map((keyValue, place) => [asked[place] as Lookup, keyValue]);
+    at += found.length;
+    width = Math.min(MAX_LOOKUPS, 2 * found.length);
   }
-  return found.filter((keyValue) => keyValue !== undefined);
+}
+
+/** Yields keys that a page of a revision has listed, now with their values. */
+export async function* withValues(
+  source: Pick<KeySource, 'lookUp'>,
+  listed: readonly Pick<KeyValue, 'key'>[],
+  revision: number,
+): AsyncGenerator<KeyValue[]> {
+  const lookups = listed.map(({ key }) => ({ key, revision, isListed: true }));
+  for await (const found of keysAt(source, lookups))
+    yield found.flatMap(([, keyValue]) => keyValue ?? []);
+}
+
+/** Implements {@link KeySource.lookUp} with one read for each key, of which `width` run at once. */
+export function lookUpByKey(
+  source: Pick<KeySource, 'page'>,
+  lookups: readonly KeyLookup[],
+  width: number,
+): Promise<(KeyValue | undefined)[]> {
+  const first = lookups.slice(0, width);
+  return Promise.all(first.map(({ key, revision }) => keyAt(source, key, revision)));
 }
 
 const FIRST_PAGE_KEYS = 100;
 const MAX_PAGE_KEYS = 10_000;
-const PAGE_BYTES = 4 * 1024 * 1024;
+/** The size of the values in a page or a batch. */
+export const PAGE_BYTES = 4 * 1024 * 1024;
 /** Estimated size in bytes of a key without its value. */
 const KEY_BYTES = 100;
 
@@ -290,7 +340,8 @@ export async function* keyPages(
   let limit = firstPage;
   let { revision } = request;
   for (let range: SourceRange | undefined = request.range; range !== undefined; ) {
-    const page: KeyPage = await source.page({ ...request, range, revision, limit });
+    const asked: PageRequest = { maxBytes: PAGE_BYTES, ...request, range, revision, limit };
+    const page = await source.page(asked);
     yield page;
     ({ revision, rest: range } = page);
     const { keyValues } = page;

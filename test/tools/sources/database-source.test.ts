@@ -1,8 +1,5 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
-import type { KeyRow } from '../../../src/tools/files/keys/key-row.js';
-import { KeyRowIndex } from '../../../src/tools/files/keys/key-row-index.js';
 import { ALL_KEYS, keyPages, prefixRange } from '../../../src/tools/sources/source.js';
 import { anyHistory, World } from './world.js';
 
@@ -79,42 +76,4 @@ it('refuses revisions that are compacted or in the future', async () => {
   });
   await source.close();
   await world.close();
-});
-
-it('stores an index in a file if it does not fit into memory', async () => {
-  const fs = new MemoryFs();
-  await fs.makeDirectory('/temporary');
-  const rowOf = (index: number): KeyRow => ({
-    key: `key ${String((index * 7919) % 3000).padStart(4, '0')}`,
-    createRevision: 2,
-    modRevision: index + 2,
-    sub: index % 3,
-    version: 1,
-    lease: BigInt(index),
-    valueHash: '\u00ff'.repeat(32),
-    valueBytes: index,
-    isDeleted: index % 5 === 0,
-  });
-  const index = new KeyRowIndex(fs, '/temporary', 1000 * 400);
-  let early = 0;
-  async function* batches() {
-    for (let at = 0; at < 9000; at += 500) {
-      yield Array.from({ length: 500 }, (_, index) => rowOf(at + index));
-    }
-    for await (const _row of index.from('')) early++;
-  }
-  await index.fill(batches());
-  // Most rows can be read while the index is still being filled.
-  expect(early).toBeGreaterThan(7000);
-  expect(await fs.readDirectory('/temporary')).toEqual(['runs']);
-  const all = Array.from({ length: 9000 }, (_, at) => rowOf(at)).sort(
-    (a, b) => (a.key < b.key ? -1 : Number(a.key > b.key)) || a.modRevision - b.modRevision,
-  );
-  for (const start of ['', 'key 0000', 'key 1500', 'key 2999', 'z']) {
-    const found: KeyRow[] = [];
-    for await (const row of index.from(start)) found.push(row);
-    expect(found).toEqual(all.filter(({ key }) => key >= start));
-  }
-  await index.close();
-  expect(await fs.readDirectory('/temporary')).toEqual([]);
 });

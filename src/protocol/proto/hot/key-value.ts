@@ -199,6 +199,8 @@ export class PlainKeyValue {
   /** Position of the key in the encoded bytes. */
   keyStart = 0;
   keyEnd = 0;
+  /** Position of the value, which is the last field. */
+  valueStart = 0;
   createRevision = 0;
   version = 0;
   #at = 0;
@@ -219,9 +221,11 @@ export class PlainKeyValue {
     this.#number(bytes, MOD_REVISION, end);
     this.version = this.#number(bytes, VERSION, end);
     const hasValue = this.#at < end && bytes[this.#at] === ((VALUE << 3) | 2);
+    this.valueStart = end;
     if (hasValue) {
       this.#at++;
       const valueLength = this.#varint(bytes);
+      this.valueStart = this.#at;
       this.#at += valueLength;
     }
     return this.#at === end;

@@ -1,82 +1,66 @@
-import type { KeyText } from '../../../base/bytes.js';
+import { type KeyText, keyText } from '../../../base/bytes.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
-import { openKeyspace } from '../../../storage/offline/keyspace.js';
+import { hashOf } from '../../../base/value-hash.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { readDatabase } from '../database/database.js';
-import { pageProgress } from '../database/file-hash.js';
-import { type KeyRow, keyRowOf } from './key-row.js';
-import { KeyRowSorter } from './key-runs.js';
-import { PackedRows } from './packed-rows.js';
+import { FileIndex, type FileIndexOptions, type IndexPage } from './index/file-index.js';
 
-/**
- * Maximum size in bytes of the entries that are sorted in memory. When this size is reached, the
- * entries are written to a temporary file.
- */
-const RUN_BYTES = 24 * 1024 * 1024;
-/** Estimated memory use of an entry, including the value hash but not the key. */
-const ENTRY_BYTES = 400;
+const HASH_BYTES = 32;
+const LATEST = { bounds: { start: '', end: undefined }, revision: Number.POSITIVE_INFINITY };
+const PAGE = { limit: 10_000, maxBytes: 4 * 1024 * 1024 };
 
-/** A key as a read returns it, with the hash of its value instead of the value. */
-export interface LiveEntry extends Omit<KeyRow, 'sub' | 'isDeleted'> {
-  /** Position of the change in its transaction; undefined if it is not known. */
-  readonly sub?: number | undefined;
-}
-
-export interface LiveEntriesOptions {
-  /** Directory for temporary files. Nothing else may use it. */
-  readonly temporary: string;
-  readonly runBytes?: number;
-  readonly onProgress?: ((read: number, total: number) => void) | undefined;
+/** A key as a read returns it, with the size and the hash of its value instead of the value. */
+export interface LiveEntry extends Omit<KeyValue, 'key' | 'value'> {
+  readonly key: KeyText;
+  /** SHA-256, as a Latin-1 string. */
+  readonly valueHash: string;
+  readonly valueBytes: number;
 }
 
 /**
  * Yields the keys of a database in order, as a read at the current revision returns them, for
- * `snapshot diff`. The file is sorted by revision, so the keys are sorted in runs that fit into
- * memory and then merged.
+ * `snapshot diff`. The file is read and checked before the first key, so that nothing is printed of
+ * one that is damaged.
  * @throws DatabaseRowError, and any error from `readDatabase`
  */
 export async function* liveEntries(
   fs: Fs,
   path: string,
-  { temporary, runBytes = RUN_BYTES, onProgress }: LiveEntriesOptions,
+  options: FileIndexOptions,
 ): AsyncGenerator<LiveEntry> {
-  const sorter = new KeyRowSorter(fs, temporary);
+  let opened: FileIndex | undefined;
   try {
-    await readDatabase(fs, path, async (database) => {
-      const { bucket, userKeyOf } = await openKeyspace(database);
-      const visit = pageProgress(database, onProgress);
-      let open = new Map<KeyText, KeyRow>();
-      let bytes = 0;
-      for await (const rows of bucket?.rows({ visit, reuses: true }) ?? []) {
-        for (const row of rows) {
-          const entry = keyRowOf(userKeyOf(row).toString('latin1'), row);
-          if (!open.has(entry.key)) bytes += entry.key.length + ENTRY_BYTES;
-          open.set(entry.key, entry);
-        }
-        if (bytes < runBytes) continue;
-        await sorter.add(packed(open));
-        open = new Map();
-        bytes = 0;
-      }
-      await sorter.add(packed(open));
+    const { index, hashes } = await readDatabase(fs, path, async (database) => {
+      opened = new FileIndex(database, options);
+      return { index: opened, hashes: await hashesOf(opened) };
     });
-    yield* newest(sorter.from(''));
+    let at = 0;
+    for await (const { keyValues, valueBytes } of pagesOf(index, true)) {
+      for (const [place, { key, value: _, ...numbers }] of keyValues.entries()) {
+        const valueHash = hashes.toString('latin1', at, at + HASH_BYTES);
+        at += HASH_BYTES;
+        yield { key: keyText(key), ...numbers, valueHash, valueBytes: valueBytes[place] ?? 0 };
+      }
+    }
   } finally {
-    await sorter.close();
+    await opened?.close();
   }
 }
 
-function packed(entries: ReadonlyMap<KeyText, KeyRow>): PackedRows {
-  const rows = new PackedRows();
-  for (const entry of entries.values()) rows.add(entry);
-  return rows;
+/** Returns the hashes of all values, in the order of their keys. */
+async function hashesOf(index: FileIndex): Promise<Buffer> {
+  const hashes = Buffer.alloc(HASH_BYTES * (await index.count(LATEST)));
+  let at = 0;
+  for await (const { keyValues } of pagesOf(index, false))
+    for (const { value } of keyValues) at += hashes.write(hashOf(value), at, 'latin1');
+  return hashes;
 }
 
-/** Yields the last row of each key, unless that row is a deletion. */
-async function* newest(rows: AsyncIterable<KeyRow>): AsyncGenerator<LiveEntry> {
-  let last: KeyRow | undefined;
-  for await (const row of rows) {
-    if (last !== undefined && last.key !== row.key && !last.isDeleted) yield last;
-    last = row;
+async function* pagesOf(index: FileIndex, keysOnly: boolean): AsyncGenerator<IndexPage> {
+  for (let { bounds } = LATEST; ; ) {
+    const page = await index.page({ ...LATEST, ...PAGE, bounds, keysOnly });
+    yield page;
+    if (page.next === undefined) return;
+    bounds = { ...bounds, start: keyText(page.next) };
   }
-  if (last !== undefined && !last.isDeleted) yield last;
 }

@@ -1,18 +1,15 @@
 import { boundsOf } from '../../../base/range-bounds.js';
 import type { Shortfall } from '../../../base/shortfall.js';
 import type { TimeEvidence } from '../../../base/time-span.js';
-import { hashOf } from '../../../base/value-hash.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { ChainReader } from '../../backup/reading/chain-reader.js';
-import type { LiveEntry } from '../../files/keys/live-entries.js';
-import { summaryOf } from '../entry-summary.js';
 import {
   type ChangesRequest,
-  eachKey,
-  fetchByKey,
+  type KeyLookup,
   type KeyPage,
   type KeySource,
   keyPages,
+  lookUpByKey,
   type PageRequest,
   type SourceChange,
   type SourceIdentity,
@@ -54,13 +51,9 @@ export class ChainSource implements KeySource {
     return count;
   }
 
-  async *summaries(range: SourceRange, revision?: number): AsyncGenerator<LiveEntry> {
-    for await (const keyValue of eachKey(this, { range, revision }))
-      yield summaryOf(keyValue, hashOf(keyValue.value));
-  }
-
-  fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]> {
-    return fetchByKey(this, entries, revision);
+  /** Reads one key at a time, because the search for each prepares that for the next. */
+  lookUp(lookups: readonly KeyLookup[]): Promise<(KeyValue | undefined)[]> {
+    return lookUpByKey(this, lookups, 1);
   }
 
   async *changes(request: ChangesRequest): AsyncGenerator<SourceChange[]> {

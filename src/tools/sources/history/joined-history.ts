@@ -5,7 +5,6 @@ import { ToolError } from '../../../base/tool-error.js';
 import { CompactedError } from '../../../client/errors.js';
 import { etcdError, isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
-import type { LiveEntry } from '../../files/keys/live-entries.js';
 import {
   type CurrentTimeline,
   hasLog,
@@ -28,11 +27,12 @@ import { netChanges } from '../net-changes.js';
 import {
   type ChangesRequest,
   type CountedChanges,
-  fetchByKey,
   type HistoryPart,
+  type KeyLookup,
   type KeyPage,
   type KeySource,
   keyAt,
+  lookUpByKey,
   type PageRequest,
   type RequestOrigin,
   type RevisionSpan,
@@ -248,12 +248,27 @@ export class JoinedHistory implements JoinedSource {
     return this.#reading(revision, ({ source }) => source.count(range, revision));
   }
 
-  async *summaries(range: SourceRange, revision?: number): AsyncGenerator<LiveEntry> {
-    yield* (await this.at(revision)).summaries(range, revision ?? this.#storedEnd());
-  }
-
-  fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]> {
-    return this.#reading(revision, ({ source }) => fetchByKey(source, entries, revision));
+  /** Passes on the first lookups that lie in one extent. */
+  async lookUp(lookups: readonly KeyLookup[]): Promise<(KeyValue | undefined)[]> {
+    const [first] = lookups;
+    if (first === undefined) return [];
+    const { live, all } = this.#known;
+    const liveFirst = live?.first ?? Number.POSITIVE_INFINITY;
+    const isInFile = live === undefined && extentAt(all, first.revision)?.kind === 'database';
+    // Other keys may be found without a backup, or be unknown to a log, see `page`.
+    if (!first.isListed && first.revision < liveFirst && !isInFile)
+      return lookUpByKey(this, lookups, 1);
+    return this.#reading(first.revision, (extent) => {
+      const end = lookups.findIndex(
+        ({ revision, isListed }) =>
+          isListed !== first.isListed ||
+          (revision >= liveFirst ? live : extentAt(all, revision)) !== extent,
+      );
+      const same = end < 0 ? lookups : lookups.slice(0, Math.max(1, end));
+      for (const { revision } of extent === live ? [] : same)
+        this.#known.noteRead({ from: revision, to: revision });
+      return extent.source.lookUp(same);
+    });
   }
 
   async *changes(request: ChangesRequest): AsyncGenerator<readonly SourceChange[]> {

@@ -29,46 +29,40 @@ function stateOf(list: readonly Change[]): Map<string, { content: string; revisi
   return state;
 }
 
-async function entriesOf(list: readonly Change[], runBytes: number) {
+async function entriesOf(list: readonly Change[]) {
   const rows = list.map(({ key, value, lease, isDelete }, index) =>
     keyRow({ main: index + 2, key, ...(isDelete ? {} : { value, lease }) }),
   );
   const fs = await withFile(bboltImage({ key: rows, meta: [] }));
   await fs.makeDirectory('/temporary');
-  return { fs, entries: liveEntries(fs, '/db', { temporary: '/temporary', runBytes }) };
+  return { fs, entries: liveEntries(fs, '/db', { temporary: '/temporary' }) };
 }
 
 describe('the differences between two databases', () => {
-  it('are found in key order with any memory limit', async () => {
+  it('are found in key order', async () => {
     await fc.assert(
-      fc.asyncProperty(
-        history,
-        history,
-        fc.constantFrom(1, 1500, 1e6),
-        fc.boolean(),
-        async (left, right, runBytes, comparesRevisions) => {
-          const before = await entriesOf(left, runBytes);
-          const after = await entriesOf(right, runBytes);
-          const found: string[] = [];
-          const equality = comparesRevisions ? 'revisions' : 'lease';
-          for await (const { kind, key } of joinKeys(before.entries, after.entries, equality)) {
-            if (kind !== 'equal') found.push(`${kind} ${Buffer.from(key, 'latin1')}`);
-          }
-          const [a, b] = [stateOf(left), stateOf(right)];
-          const expected = [...new Set([...a.keys(), ...b.keys()])]
-            .sort((x, y) => Buffer.compare(Buffer.from(x), Buffer.from(y)))
-            .flatMap((key) => {
-              const [was, is] = [a.get(key), b.get(key)];
-              if (was === undefined) return [`added ${key}`];
-              if (is === undefined) return [`removed ${key}`];
-              const isSame =
-                was.content === is.content && (!comparesRevisions || was.revision === is.revision);
-              return isSame ? [] : [`changed ${key}`];
-            });
-          expect(found).toEqual(expected);
-          expect(await before.fs.readDirectory('/temporary')).toEqual([]);
-        },
-      ),
+      fc.asyncProperty(history, history, fc.boolean(), async (left, right, comparesRevisions) => {
+        const before = await entriesOf(left);
+        const after = await entriesOf(right);
+        const found: string[] = [];
+        const equality = comparesRevisions ? 'revisions' : 'lease';
+        for await (const { kind, key } of joinKeys(before.entries, after.entries, equality)) {
+          if (kind !== 'equal') found.push(`${kind} ${Buffer.from(key, 'latin1')}`);
+        }
+        const [a, b] = [stateOf(left), stateOf(right)];
+        const expected = [...new Set([...a.keys(), ...b.keys()])]
+          .sort((x, y) => Buffer.compare(Buffer.from(x), Buffer.from(y)))
+          .flatMap((key) => {
+            const [was, is] = [a.get(key), b.get(key)];
+            if (was === undefined) return [`added ${key}`];
+            if (is === undefined) return [`removed ${key}`];
+            const isSame =
+              was.content === is.content && (!comparesRevisions || was.revision === is.revision);
+            return isSame ? [] : [`changed ${key}`];
+          });
+        expect(found).toEqual(expected);
+        expect(await before.fs.readDirectory('/temporary')).toEqual([]);
+      }),
       { numRuns: 150 },
     );
   });
