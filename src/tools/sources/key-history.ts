@@ -1,24 +1,27 @@
-import { keyText } from '../../base/bytes.js';
+import { type KeyText, keyText } from '../../base/bytes.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { isJoined, partsIn } from './abilities.js';
+import { hasLog, isJoined, isUnsorted, partsIn } from './abilities.js';
+import { revisionBefore, unlessUnknown } from './gaps.js';
 import { lastPuts } from './net-changes.js';
 import {
   type ChangesRequest,
+  type KeyLookup,
   type KeySource,
-  keyAt,
+  keysAt,
+  PAGE_BYTES,
   type SourceChange,
   type SourceRevisions,
 } from './source.js';
 
-/** Size limit of the cache, in bytes. The cache supplies the previous value of a changed key. */
+/**
+ * Size limit of the cache of previous values, in bytes. A value that it lacks costs a request to a
+ * cluster or a search of backups, and a log may not show it at all.
+ */
 const MAX_KEPT_BYTES = 32 * 1024 * 1024;
+/** A database file has an index. The cache only spares building it for the history of a few keys. */
+const MAX_KEPT_BYTES_OF_FILE = 2 * 1024 * 1024;
 /** Estimated memory overhead of a cached value, in bytes. */
 const KEPT_BYTES = 300;
-/**
- * A running cluster is asked for this many previous values at the same time, which costs it a fraction
- * of asking in turn. Backups are searched for one at a time, because each search prepares the next.
- */
-const CONCURRENT_READS = 32;
 
 /** A change, and the state of the key before it. */
 export interface KeyChange extends SourceChange {
@@ -26,7 +29,8 @@ export interface KeyChange extends SourceChange {
   readonly previous: KeyValue | undefined;
 }
 
-export interface HistoryRequest extends ChangesRequest {
+/** There is no `filter`, because a version that it skips would be missing as a previous value. */
+export interface HistoryRequest extends Omit<ChangesRequest, 'filter'> {
   /**
    * Set this to also get what is left of the compacted revisions from `keptFrom` on. Their changes
    * are gone, but the state at the compaction still has the last put of each key. Such a put is
@@ -47,7 +51,7 @@ export interface HistoryRequest extends ChangesRequest {
 
 /**
  * Yields the uncompacted changes of a range in revision order. Each change includes the value that
- * it replaced. Memory use is bounded regardless of the number of keys.
+ * it replaced. Memory use is bounded regardless of the number of keys and the size of their values.
  * @param revisions the source's revisions, which tell how far back values can be read
  * @param isWanted is asked about every change, in order
  */
@@ -63,42 +67,83 @@ export async function* keyHistory(
     for await (const puts of lastPuts({ source, revision: compacted }, range, kept))
       yield puts.filter(isWanted).map((put) => ({ ...put, previous: undefined }));
   }
-  const last = new LastValues();
-  const readPrevious = (change: SourceChange): Promise<KeyValue | undefined> =>
-    isJoined(source)
-      ? source.before(change, request.needsPrevious)
-      : keyAt(source, change.keyValue.key, change.keyValue.modRevision - 1);
+  const last = new LastValues(
+    (await isIndexed(source, compacted)) ? MAX_KEPT_BYTES_OF_FILE : MAX_KEPT_BYTES,
+  );
   for await (const changes of source.changes(request)) {
-    const found: { change: SourceChange; previous: KeyValue | undefined }[] = [];
-    const unknown: typeof found = [];
+    const found: KeyChange[] = [];
+    const unknown: PreviousLookup[] = [];
     for (const change of changes) {
       if (!isWanted(change)) continue;
-      const entry: (typeof found)[number] = { change, previous: undefined };
-      if (mayReplaceValue(change)) {
-        entry.previous = last.of(change.keyValue.key) ?? ifReplacedBy(change, request.knownVersion);
-        const isStateBeforeKept = change.keyValue.modRevision > Math.max(1, compacted);
-        if (entry.previous === undefined && isStateBeforeKept) unknown.push(entry);
-      }
-      found.push(entry);
-      if (change.isDelete) last.delete(change.keyValue.key);
-      else last.set(change.keyValue);
+      const { key, modRevision } = change.keyValue;
+      const cached = last.replace(change);
+      const mayReplace = mayReplaceValue(change);
+      const previous = mayReplace
+        ? (cached ?? ifReplacedBy(change, request.knownVersion))
+        : undefined;
+      if (mayReplace && previous === undefined && modRevision > Math.max(1, compacted))
+        unknown.push({ key, revision: revisionBefore(change), change, place: found.length });
+      found.push({ ...change, previous });
     }
-    const step = isFromCluster(source, changes) ? CONCURRENT_READS : 1;
-    for (let at = 0; at < unknown.length; at += step) {
-      const reads = unknown.slice(at, at + step).map(async (entry) => {
-        entry.previous = await readPrevious(entry.change);
-      });
-      await Promise.all(reads);
-    }
-    yield found.map(({ change, previous }) => ({ ...change, previous }));
+    yield* withPrevious(found, keysAt(previousValuesIn(source, request), unknown));
   }
 }
 
-function isFromCluster(source: KeySource, changes: readonly SourceChange[]): boolean {
-  const revision = changes[0]?.keyValue.modRevision ?? 0;
-  return (
-    source.kind === 'cluster' && partsIn(source, revision, revision).every(({ isLive }) => isLive)
-  );
+/** Asks for the value that a change has replaced. */
+interface PreviousLookup extends KeyLookup {
+  readonly change: SourceChange;
+  /** The position of the change in its batch. */
+  readonly place: number;
+}
+
+/**
+ * Completes a batch of changes with the values that are looked up. A deletion is tiny, and the value
+ * that it has removed may be large, so the batch is yielded in parts.
+ */
+async function* withPrevious(
+  changes: readonly KeyChange[],
+  lookedUp: AsyncIterable<[PreviousLookup, KeyValue | undefined][]>,
+): AsyncGenerator<KeyChange[]> {
+  let [part, next, bytes]: [KeyChange[], number, number] = [[], 0, 0];
+  for await (const values of lookedUp) {
+    for (const [{ change, place }, previous] of values) {
+      for (; next < place; next++) part.push(changes[next] as KeyChange);
+      part.push({ ...change, previous });
+      next++;
+      bytes += previous?.value.length ?? 0;
+    }
+    if (bytes < PAGE_BYTES) continue;
+    yield part;
+    [part, bytes] = [[], 0];
+  }
+  yield part.concat(changes.slice(next));
+}
+
+/**
+ * A joined history may not know a value, and `before` says what follows from that. It also spares a
+ * running cluster the question whether a key is unchanged since a compacted revision.
+ */
+function previousValuesIn(
+  source: KeySource,
+  { needsPrevious }: HistoryRequest,
+): Pick<KeySource, 'lookUp'> {
+  if (!isJoined(source)) return source;
+  return {
+    async lookUp(lookups: readonly PreviousLookup[]) {
+      const { change } = lookups[0] as PreviousLookup;
+      const { modRevision } = change.keyValue;
+      const isInBulk =
+        source.kind !== 'cluster' || partsIn(source, modRevision, modRevision)[0]?.isLive;
+      const values = isInBulk ? await unlessUnknown(source.lookUp(lookups)) : undefined;
+      return values ?? [await source.before(change, needsPrevious)];
+    },
+  };
+}
+
+/** Whether one database file has all revisions after `compacted`. */
+async function isIndexed(source: KeySource, compacted: number): Promise<boolean> {
+  if (!hasLog(source)) return isUnsorted(source);
+  return (await source.database?.revisions())?.compacted === compacted;
 }
 
 /**
@@ -123,27 +168,35 @@ function ifReplacedBy(
 
 /** The current values of the keys that were changed most recently. */
 class LastValues {
-  readonly #values = new Map<string, KeyValue>();
+  readonly #values = new Map<KeyText, KeyValue>();
+  readonly #maxBytes: number;
   #bytes = 0;
 
-  of(key: Buffer): KeyValue | undefined {
-    return this.#values.get(keyText(key));
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
   }
 
-  set(keyValue: KeyValue): void {
-    this.delete(keyValue.key);
-    this.#values.set(keyText(keyValue.key), keyValue);
+  /** Notes a change, and returns the value that its key had. */
+  replace({ isDelete, keyValue }: SourceChange): KeyValue | undefined {
+    const text = keyText(keyValue.key);
+    const replaced = this.#values.get(text);
+    if (replaced !== undefined) this.#delete(text, replaced);
+    if (isDelete) return replaced;
+    this.#values.set(text, keyValue);
     this.#bytes += sizeOf(keyValue);
-    for (const oldest of this.#values.values()) {
-      if (this.#bytes <= MAX_KEPT_BYTES) return;
-      this.delete(oldest.key);
+    if (this.#bytes > this.#maxBytes) this.#evict();
+    return replaced;
+  }
+
+  /** Frees a quarter at once, because an iterator of a Map first steps over all deleted entries. */
+  #evict(): void {
+    for (const [text, oldest] of this.#values) {
+      if (this.#bytes <= 0.75 * this.#maxBytes) return;
+      this.#delete(text, oldest);
     }
   }
 
-  delete(key: Buffer): void {
-    const text = keyText(key);
-    const kept = this.#values.get(text);
-    if (kept === undefined) return;
+  #delete(text: KeyText, kept: KeyValue): void {
     this.#values.delete(text);
     this.#bytes -= sizeOf(kept);
   }
