@@ -2,6 +2,7 @@ import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { sharedPrefixLength } from '../../base/key-coverage.js';
 import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
 import { isCounting, sourceAt } from './abilities.js';
+import { type Probe, probeOf } from './range-probe.js';
 import { type KeySource, prefixRange } from './source.js';
 
 /** Maximum number of directories in which a registry is looked for. */
@@ -35,7 +36,7 @@ export async function searchRegistries(
   revision: number | undefined,
 ): Promise<string[]> {
   const isLive = isCounting(await sourceAt(source, revision));
-  const directories = new Directories((request) => source.page({ ...request, revision }), isLive);
+  const directories = new Directories((prefix) => probeOf(source, revision, prefix), isLive);
   const found: string[] = [];
   const queue: KeyText[] = [''];
   for (const parent of queue) {
@@ -57,25 +58,26 @@ export async function searchRegistries(
  * the values, which show the cost. After that, keys with similar names are taken to hide none.
  */
 class Directories {
-  readonly #read: KeySource['page'];
+  readonly #probeOf: (prefix: Buffer) => Promise<Probe>;
   readonly #isLive: boolean;
   #bytes = 0;
   #bytesPerKey = 0;
   #leaps = 0;
 
-  constructor(read: KeySource['page'], isLive: boolean) {
-    this.#read = read;
+  constructor(probeOf: (prefix: Buffer) => Promise<Probe>, isLive: boolean) {
+    this.#probeOf = probeOf;
     this.#isLive = isLive;
   }
 
   async *below(parent: KeyText): AsyncGenerator<KeyText> {
     const whole = prefixRange(keyBytes(parent));
+    const read = await this.#probeOf(keyBytes(parent));
     let [range, limit] = [whole, this.#isLive ? 1 : MAX_PAGE_KEYS];
     let previous: KeyText = '';
     for (;;) {
       const isSpent = this.#bytes >= MAX_READ_BYTES;
       const keysOnly = isSpent || !this.#isLive;
-      const page = await this.#read({ range, limit: isSpent ? 1 : limit, keysOnly });
+      const page = await read({ range, limit: isSpent ? 1 : limit, keysOnly });
       const keys = page.keyValues.map(({ key }) => keyText(key));
       const children = keys.map((key) => key.slice(0, key.indexOf('/', parent.length) + 1));
       yield* new Set(children.filter((child) => child !== ''));

@@ -14,6 +14,7 @@ import {
 import type { Resource } from '../decoding/resources.js';
 import type { SelectionMatches } from '../decoding/selection-matches.js';
 import { isJoined } from './abilities.js';
+import { probeOf } from './range-probe.js';
 import { hasKeys, searchRegistries } from './registry-search.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from './source.js';
 
@@ -172,8 +173,9 @@ async function* directoriesOf(
 ): AsyncGenerator<string> {
   let last: string | undefined;
   let range: SourceRange | undefined = prefixRange(Buffer.from(prefix));
+  const read = await probeOf(source, revision, Buffer.from(prefix));
   while (range !== undefined) {
-    const page = await source.page({ range, revision, limit: PROBE_KEYS, keysOnly: true });
+    const page = await read({ range, limit: PROBE_KEYS, keysOnly: true });
     for (const { key } of page.keyValues) {
       const path = pathOf(key.toString());
       if (path !== undefined && path !== last) yield path;
