@@ -15,6 +15,7 @@ import {
   type LmdbTree,
   lmdbError,
   META_PAGES,
+  NODE_HEADER_BYTES,
   type OverflowValue,
   PAGE_HEADER_BYTES,
   requireTreePage,
@@ -383,10 +384,10 @@ function isWhole({ only, start, hasSkipped }: LmdbScan): boolean {
 }
 
 /** Returns where the value of a row begins in the file. */
-function positionOf({ kind, value }: LmdbLeafNode, { number, bytes }: LmdbPage): number {
+function positionOf({ kind, offset, key, value }: LmdbLeafNode, { number }: LmdbPage): number {
   if (kind === 'overflow')
     return (value as OverflowValue).first * LMDB_PAGE_BYTES + PAGE_HEADER_BYTES;
-  return number * LMDB_PAGE_BYTES + (value as Buffer).byteOffset - bytes.byteOffset;
+  return number * LMDB_PAGE_BYTES + offset + NODE_HEADER_BYTES + key.length;
 }
 
 /** Throws an error, unless it is damage and the scan goes on behind that. */

@@ -231,7 +231,7 @@ class Tally {
       const kind =
         directory === undefined
           ? { isDirectory: false, modRevision, lease, keyValue }
-          : { isDirectory: true, modRevision: undefined, lease: undefined };
+          : { isDirectory: true, modRevision: undefined, lease: undefined, keyValue: undefined };
       entry = { name, ...kind, read: 0, unread: 0, bytes: 0 };
       this.#entries.push(entry);
     }
@@ -250,12 +250,19 @@ class Tally {
   }
 
   level(revision: number, next = this.#next): Level {
-    const entries = this.#entries.map(({ read, unread, bytes, ...entry }) => ({
-      ...entry,
-      keys: read + unread,
-      bytes: bytes + Math.round((bytes * unread) / read),
-      isEstimate: unread > 0,
-    }));
+    // Rest and spread would take most of the time of a level with millions of entries.
+    const entries = this.#entries.map(
+      ({ name, isDirectory, modRevision, lease, keyValue, read, unread, bytes }): LevelEntry => ({
+        name,
+        isDirectory,
+        modRevision,
+        lease,
+        keyValue,
+        keys: read + unread,
+        bytes: bytes + Math.round((bytes * unread) / read),
+        isEstimate: unread > 0,
+      }),
+    );
     return { revision, entries, next };
   }
 }

@@ -1,12 +1,13 @@
 import { EMPTY_BYTES, keyBytes } from '../../../../base/bytes.js';
+import { grown } from '../../../../base/growing-memory.js';
 import { isOneKey, type RangeBounds } from '../../../../base/range-bounds.js';
 import type { KeyValue } from '../../../../protocol/proto/gen/mvccpb/kv.js';
 import type { Database } from '../../../../storage/offline/database.js';
 import { openKeyspace } from '../../../../storage/offline/keyspace.js';
 import type { StoredChange } from '../../../../storage/offline/stored-change.js';
 import { pageProgress } from '../../database/file-hash.js';
-import { KeyTable } from './key-table.js';
-import { RowReader, type RowVisit } from './row-reader.js';
+import { KeyTable, MAX_KEYS } from './key-table.js';
+import { RowList, RowReader } from './row-reader.js';
 import { NO_ROW, RowTable } from './row-table.js';
 
 /*
@@ -20,6 +21,7 @@ import { NO_ROW, RowTable } from './row-table.js';
  */
 
 const FIRST_KEYS = 1024;
+const LIST_BYTES = 2 * Int32Array.BYTES_PER_ELEMENT;
 
 /** Tests a key and its value before they are decoded. Both are valid only during the call. */
 export type BytesFilter = (key: Buffer, value: Buffer) => boolean;
@@ -43,7 +45,7 @@ export interface StateRange {
 
 export interface IndexPageRequest extends StateRange {
   readonly limit: number;
-  /** The page ends once its values have this size. */
+  /** The page may end before the limit if this is set, and does once its values have this size. */
   readonly maxBytes?: number | undefined;
   readonly keysOnly?: boolean | undefined;
   /** Leaves out the keys that it refuses. All pages of a listing should pass the same function. */
@@ -75,8 +77,12 @@ export class FileIndex {
   readonly #keys = new KeyTable();
   readonly #rows: RowTable;
   readonly #reader: RowReader;
-  /** Two numbers for each key: its newest row, and how many rows it has. */
-  #lists = new Int32Array(2 * FIRST_KEYS);
+  /**
+   * Two numbers for each key: its newest row, and how many rows it has. The second is negative if the
+   * newest row is a deletion.
+   */
+  #lists: Int32Array = new Int32Array(2 * FIRST_KEYS);
+  #lastRevision = 0;
   readonly #accepted = new WeakMap<BytesFilter, Accepted>();
   #filling: Promise<void> | undefined;
 
@@ -85,7 +91,7 @@ export class FileIndex {
     this.#database = database;
     this.#options = options;
     this.#rows = new RowTable(options.temporary, options.memoryBytes);
-    this.#reader = new RowReader(database, this.#rows);
+    this.#reader = new RowReader(database);
   }
 
   /**
@@ -98,7 +104,7 @@ export class FileIndex {
     const ids = await this.#idsIn(request.bounds);
     const accepted = filter && (await this.#acceptedBy(filter, request, ids));
     const { page, rows } = this.#choose(ids, request, accepted);
-    await this.#reader.read(keysOnly ? [] : rows, (change, place) => {
+    await this.#reader.read(keysOnly ? new RowList() : rows, (change, place) => {
       page.keyValues[place] = change.keyValue();
     });
     return page;
@@ -112,7 +118,7 @@ export class FileIndex {
 
   async count({ bounds, revision }: StateRange): Promise<number> {
     let count = 0;
-    for (const id of await this.#idsIn(bounds)) if (this.#rowAt(id, revision) !== NO_ROW) count++;
+    for (const id of await this.#idsIn(bounds)) if (this.#liveRow(id, revision) !== NO_ROW) count++;
     return count;
   }
 
@@ -126,17 +132,15 @@ export class FileIndex {
   ): Promise<(KeyValue | undefined)[]> {
     await this.#fill();
     const found: (KeyValue | undefined)[] = [];
-    const [rows, places]: [number[], number[]] = [[], []];
-    let bytes = 0;
+    const [rows, places] = [new RowList(), [] as number[]];
     for (const { key, revision } of keys) {
       const id = this.#keys.find(key);
-      const row = id === undefined ? NO_ROW : this.#rowAt(id, revision);
+      const row = id === undefined ? NO_ROW : this.#liveRow(id, revision);
       found.push(undefined);
       if (row === NO_ROW) continue;
-      rows.push(row);
+      rows.add(this.#rows.select(row));
       places.push(found.length - 1);
-      bytes += this.#rows.select(row).length;
-      if (bytes >= maxBytes) break;
+      if (rows.bytes >= maxBytes || rows.isFull) break;
     }
     await this.#reader.read(rows, (change, at) => {
       found[places[at] as number] = change.keyValue();
@@ -167,25 +171,31 @@ export class FileIndex {
   }
 
   #add(change: StoredChange): void {
-    const at = 2 * this.#keys.add(change.bytes, change.keyStart, change.keyEnd);
-    if (at === this.#lists.length) {
-      const lists = new Int32Array(2 * at);
-      lists.set(this.#lists);
-      this.#lists = lists;
+    const known = this.#keys.count;
+    const id = this.#keys.add(change.bytes, change.keyStart, change.keyEnd);
+    if (2 * id === this.#lists.length) {
+      const memory = grown(this.#lists.buffer, LIST_BYTES * (id + 1), LIST_BYTES * MAX_KEYS);
+      this.#lists = new Int32Array(memory, 0, memory.byteLength / Int32Array.BYTES_PER_ELEMENT);
     }
-    const count = (this.#lists[at + 1] as number) + 1;
-    const previous = count === 1 ? NO_ROW : (this.#lists[at] as number);
+    const lists = this.#lists;
+    const count = id === known ? 1 : Math.abs(lists[2 * id + 1] as number) + 1;
+    const previous = id === known ? NO_ROW : (lists[2 * id] as number);
     // The links of the rows before lead 1, 2, 4 and more rows further back.
     let skip = previous;
     for (let step = 1; (count & step) === 0; step *= 2) skip = this.#rows.select(skip).skip;
-    this.#lists[at] = this.#rows.add(change, previous, skip);
-    this.#lists[at + 1] = count;
+    lists[2 * id] = this.#rows.add(change, previous, skip);
+    lists[2 * id + 1] = change.isDelete ? -count : count;
+    this.#lastRevision = change.revision;
   }
 
   /** Returns the row that has the value of a key at a revision, if the key existed. */
-  #rowAt(id: number, revision: number): number {
+  #liveRow(id: number, revision: number): number {
+    const newest = this.#lists[2 * id] as number;
+    // The latest state needs no row, which may be in the temporary file.
+    if (revision >= this.#lastRevision)
+      return (this.#lists[2 * id + 1] as number) < 0 ? NO_ROW : newest;
     const rows = this.#rows;
-    for (let row = this.#lists[2 * id] as number; row !== NO_ROW; ) {
+    for (let row = newest; row !== NO_ROW; ) {
       if (rows.select(row).revision <= revision) return rows.isDelete ? NO_ROW : row;
       const { previous, skip } = rows;
       row = skip !== NO_ROW && rows.select(skip).revision > revision ? skip : previous;
@@ -212,25 +222,26 @@ export class FileIndex {
   /** Returns a page whose values are still to be read, and their rows. */
   #choose(
     ids: Uint32Array,
-    { revision, limit, maxBytes = Infinity, keysOnly }: IndexPageRequest,
+    { revision, limit, maxBytes, keysOnly }: IndexPageRequest,
     accepted?: Uint8Array,
-  ): { readonly page: IndexPage; readonly rows: number[] } {
-    const [keyValues, valueBytes, rows]: [KeyValue[], number[], number[]] = [[], [], []];
-    let [bytes, next] = [0, undefined as Buffer | undefined];
+  ): { readonly page: IndexPage; readonly rows: RowList } {
+    const [keyValues, valueBytes, rows] = [[] as KeyValue[], [] as number[], new RowList()];
+    const isLarge = (): boolean =>
+      maxBytes !== undefined && (rows.isFull || (!keysOnly && rows.bytes >= maxBytes));
+    let next: Buffer | undefined;
     for (const id of ids) {
-      const row = this.#rowAt(id, revision);
+      const row = this.#liveRow(id, revision);
       if (row === NO_ROW || (accepted !== undefined && !hasBit(accepted, row))) continue;
-      if (rows.length >= limit || bytes >= maxBytes) {
+      if (rows.count >= limit || isLarge()) {
         next = this.#keys.keyOf(id);
         break;
       }
       const record = this.#rows.select(row);
-      rows.push(row);
+      rows.add(record);
       valueBytes.push(record.valueBytes);
       if (keysOnly) keyValues.push(withoutValue(this.#keys.keyOf(id), record));
-      else bytes += record.length;
     }
-    if (!keysOnly) keyValues.length = rows.length;
+    keyValues.length = rows.count;
     return { page: { keyValues, valueBytes, next }, rows };
   }
 
@@ -242,14 +253,23 @@ export class FileIndex {
     const known = this.#accepted.get(filter);
     if (known !== undefined && isRestOf(known, range)) return known.bits;
     const { bounds, revision } = range;
-    const rows = new Int32Array(ids).map((id) => this.#rowAt(id, revision));
-    const live = rows.subarray(rows.sort().lastIndexOf(NO_ROW) + 1);
-    const bits = new Uint8Array(Math.ceil(this.#rows.count / 8));
-    const test: RowVisit = ({ key, value }, place) => {
-      const row = live[place] as number;
-      if (filter(key, value)) (bits[row >>> 3] as number) |= 1 << (row & 7);
-    };
-    await this.#reader.read(live, test);
+    const { count } = this.#rows;
+    const bits = new Uint8Array(Math.ceil(count / 8));
+    for (const id of ids) {
+      const row = this.#liveRow(id, revision);
+      if (row !== NO_ROW) flipBit(bits, row);
+    }
+    for (let row = 0; row < count; ) {
+      const [rows, numbers] = [new RowList(), [] as number[]];
+      for (; row < count && !rows.isFull; row++) {
+        if (!hasBit(bits, row)) continue;
+        rows.add(this.#rows.select(row));
+        numbers.push(row);
+      }
+      await this.#reader.read(rows, ({ key, value }, place) => {
+        if (!filter(key, value)) flipBit(bits, numbers[place] as number);
+      });
+    }
     this.#accepted.set(filter, { bounds, revision, bits });
     return bits;
   }
@@ -264,6 +284,10 @@ function withoutValue(
 
 function hasBit(bits: Uint8Array, index: number): boolean {
   return ((bits[index >>> 3] as number) & (1 << (index & 7))) !== 0;
+}
+
+function flipBit(bits: Uint8Array, index: number): void {
+  (bits[index >>> 3] as number) ^= 1 << (index & 7);
 }
 
 function isRestOf(whole: StateRange, { bounds, revision }: StateRange): boolean {

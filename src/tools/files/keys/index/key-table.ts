@@ -5,12 +5,17 @@ import { KeyBatch } from '../../../../storage/mvcc/key-batch.js';
 import { KeySlots } from '../../../../storage/mvcc/key-slots.js';
 
 /** Far more than etcd holds within its largest recommended quota. */
-const MAX_KEYS = 50_000_000;
+export const MAX_KEYS = 50_000_000;
 const MAX_KEY_BYTES = 4_000_000_000;
 const FIRST_SLOTS = 1024;
 /** A preview sorts without pauses, so it is not renewed once it has this many keys. */
 const PREVIEW_KEYS = 100_000;
-/** A slot holds the number of a key plus 1. */
+const MAX_LOAD = 0.75;
+/**
+ * The low bits of a slot hold the number of a key plus 1. The others are the top of its hash, which
+ * saves comparing most of the keys that are in the way.
+ */
+const ID_MASK = 2 ** 26 - 1;
 const EMPTY = 0;
 
 /**
@@ -20,8 +25,8 @@ const EMPTY = 0;
 export class KeyTable {
   readonly #keys = new KeyBatch();
   #bytes = 0;
-  /** A hash table with linear probing, which is at most half full. */
-  #slots = new Uint32Array(FIRST_SLOTS);
+  /** A hash table with linear probing. */
+  #slots = new Int32Array(FIRST_SLOTS);
   #preview: Uint32Array = new Uint32Array(0);
   #sorting: Promise<Uint32Array> | undefined;
 
@@ -34,24 +39,26 @@ export class KeyTable {
    * @throws ToolError if there are too many keys
    */
   add(bytes: Buffer, start: number, end: number): number {
-    const slot = this.#slotOf(bytes, start, end);
+    const hash = KeySlots.hash(bytes, start, end);
+    const slot = this.#slotOf(hash, bytes, start, end);
     const found = this.#slots[slot] as number;
-    if (found !== EMPTY) return found - 1;
+    if (found !== EMPTY) return idIn(found);
     this.#bytes += end - start;
     if (this.count === MAX_KEYS || this.#bytes > MAX_KEY_BYTES) {
       const hint = 'read them in parts, by longer prefixes';
       throw new ToolError('failed', `the keys are too many to sort: over ${this.count}`, { hint });
     }
     this.#keys.add(bytes, start, end);
-    this.#slots[slot] = this.count;
-    if (2 * this.count > this.#slots.length) this.#doubleSlots();
+    this.#slots[slot] = entryOf(hash, this.count - 1);
+    if (this.count > MAX_LOAD * this.#slots.length) this.#doubleSlots();
     return this.count - 1;
   }
 
   /** Returns the number of a key, or undefined if it was not added. */
   find(key: Buffer): number | undefined {
-    const found = this.#slots[this.#slotOf(key, 0, key.length)] as number;
-    return found === EMPTY ? undefined : found - 1;
+    const slot = this.#slotOf(KeySlots.hash(key, 0, key.length), key, 0, key.length);
+    const found = this.#slots[slot] as number;
+    return found === EMPTY ? undefined : idIn(found);
   }
 
   /** Returns a copy of a key. */
@@ -94,23 +101,34 @@ export class KeyTable {
   }
 
   /** Returns the slot that has a key, or the empty one in which it belongs. */
-  #slotOf(bytes: Buffer, start: number, end: number): number {
+  #slotOf(hash: number, bytes: Buffer, start: number, end: number): number {
     const slots = this.#slots;
     const mask = slots.length - 1;
-    for (let slot = KeySlots.hash(bytes, start, end) & mask; ; slot = (slot + 1) & mask) {
+    for (let slot = hash & mask; ; slot = (slot + 1) & mask) {
       const found = slots[slot] as number;
-      if (found === EMPTY || this.#keys.isAt(found - 1, bytes, start, end)) return slot;
+      if (found === EMPTY) return slot;
+      const mayBeKey = ((found ^ hash) & ~ID_MASK) === 0;
+      if (mayBeKey && this.#keys.isAt(idIn(found), bytes, start, end)) return slot;
     }
   }
 
   #doubleSlots(): void {
-    const slots = new Uint32Array(2 * this.#slots.length);
+    const slots = new Int32Array(2 * this.#slots.length);
     const mask = slots.length - 1;
     for (let id = 0; id < this.count; id++) {
-      let slot = this.#keys.hashAt(id) & mask;
+      const hash = this.#keys.hashAt(id);
+      let slot = hash & mask;
       while (slots[slot] !== EMPTY) slot = (slot + 1) & mask;
-      slots[slot] = id + 1;
+      slots[slot] = entryOf(hash, id);
     }
     this.#slots = slots;
   }
+}
+
+function entryOf(hash: number, id: number): number {
+  return (hash & ~ID_MASK) | (id + 1);
+}
+
+function idIn(entry: number): number {
+  return (entry & ID_MASK) - 1;
 }

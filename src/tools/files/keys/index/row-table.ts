@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
+import { readSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FileHandle } from '../../../../base/platform/files/fs.js';
 import { nodeFs } from '../../../../base/platform/files/node-fs.js';
-import { readFully } from '../../../../base/platform/files/sync-file.js';
 import type { StoredChange } from '../../../../storage/offline/stored-change.js';
 
 /** The number of a row that does not exist. */
@@ -23,10 +23,10 @@ const RECORD_BYTES = 56;
 const DELETED = -1;
 
 const BLOCK_ROWS = 4096;
-/** About 1.2 million rows. Older ones go to a temporary file. */
-const MEMORY_BYTES = 64 * 1024 * 1024;
+/** About 600,000 rows. Older ones go to a temporary file. */
+const MEMORY_BYTES = 32 * 1024 * 1024;
 /** So many neighbouring records are read from that file at once. Divides {@link BLOCK_ROWS}. */
-const WINDOW_ROWS = 32;
+const WINDOW_ROWS = 16;
 
 /**
  * What an index knows of each row of a database: all but its key and its value. The rows are numbered
@@ -46,7 +46,6 @@ export class RowTable {
   #spare: DataView | undefined;
   #file: FileHandle | undefined;
   readonly #window = new DataView(new ArrayBuffer(WINDOW_ROWS * RECORD_BYTES));
-  readonly #windowBytes = Buffer.from(this.#window.buffer);
   #windowStart = NO_ROW;
   /** Where the record of the selected row is. */
   #view: DataView = this.#window;
@@ -107,7 +106,10 @@ export class RowTable {
 
   #loadWindow(start: number): void {
     if (start === this.#windowStart) return;
-    readFully(this.#file?.descriptor as number, this.#windowBytes, start * RECORD_BYTES);
+    const { byteLength } = this.#window;
+    const { descriptor, path } = this.#file as Required<FileHandle>;
+    if (readSync(descriptor, this.#window, 0, byteLength, start * RECORD_BYTES) < byteLength)
+      throw new Error(`the temporary file ${path} was cut off`);
     this.#windowStart = start;
   }
 
