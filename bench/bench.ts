@@ -20,6 +20,7 @@ import { serverLogFigures } from './doctor/server-log-bench.js';
 import { type Figure, plainFigure, rateFigure } from './figures/results.js';
 import { FilesBench } from './files/files-bench.js';
 import { OfflineBench } from './files/offline-bench.js';
+import { questionFigures } from './files/questions-bench.js';
 import { storedStateFigures } from './files/stored-state-bench.js';
 import { footprintFigures } from './footprint/footprint-bench.js';
 import { createCertificate, enableAuth } from './harness/access.js';
@@ -160,6 +161,7 @@ export class Bench {
     if (only.includes('past') || only.includes('fortnight'))
       figures.push(...(await pastFigures(this.#parts)));
     if (only.includes('footprint')) figures.push(...(await footprintFigures(this.#parts)));
+    if (only.includes('questions')) figures.push(...(await questionFigures(this.#parts)));
     if (only.includes('find')) figures.push(...(await findFigures(this.#parts)));
     if (only.includes('prometheus')) figures.push(...(await prometheusFigures(this.#parts)));
     if (only.includes('server-log')) figures.push(...(await serverLogFigures(this.#parts)));

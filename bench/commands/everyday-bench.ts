@@ -7,6 +7,7 @@ import { toolFigures } from '../figures/tool-figures.js';
 import { fillSettings, KEYS_PER_MEGABYTE } from '../harness/gigabyte.js';
 import type { ServerKind } from '../harness/options.js';
 import type { BenchParts } from '../harness/parts.js';
+import { toolFunctions } from '../harness/shell.js';
 import { runTool, type ToolRun } from '../harness/tool-process.js';
 
 /** From this size on, the start of a process no longer counts, and the second targets apply. */
@@ -134,18 +135,9 @@ export async function everydayFigures(parts: BenchParts): Promise<Figure[]> {
 function shellIn(
   directory: string,
   port: number,
-  { tool }: BenchParts,
+  parts: BenchParts,
 ): (command: string) => Promise<ToolRun> {
-  const programs = {
-    etcdkit: tool('ours', 'etcdkit'),
-    etcdctl: tool('etcd', 'etcdctl'),
-    etcdutl: tool('etcd', 'etcdutl'),
-  };
-  const functions = Object.entries(programs).map(
-    ([name, { command, args }]) =>
-      `${name}() { command ${[command, ...args].map(shellWord).join(' ')} "$@"; }`,
-  );
-  const start = [...functions, `cd ${shellWord(directory)}`].join('\n');
+  const start = `${toolFunctions(parts)}\ncd ${shellWord(directory)}`;
   const environment = {
     ETCDCTL_ENDPOINTS: `127.0.0.1:${port}`,
     XDG_STATE_HOME: directory,

@@ -1,5 +1,6 @@
 import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
+import { SHAPE_NAMES, type ShapeName } from '../data/shapes.js';
 import { WORKLOAD_NAMES, type WorkloadName } from '../server/workloads.js';
 
 export type ServerKind = 'ours' | 'etcd';
@@ -28,8 +29,14 @@ export interface BenchOptions {
   readonly rounds: number;
   /** Number of keys, and of uncompacted revisions, in the workload `footprint`. */
   readonly objects: number;
-  /** A regular expression for the titles of the commands in the workload `footprint`. */
+  /** A regular expression for the titles of the rows in the workloads that have such. */
   readonly rows: string;
+  /** Megabytes of generated data. */
+  readonly size: number;
+  /** Undefined if each workload takes its own default. */
+  readonly shapes: readonly ShapeName[] | undefined;
+  /** Where generated data stays for the next run; undefined if it is removed. */
+  readonly keptDirectory: string | undefined;
   /** Length of the workload `ageing`. */
   readonly minutes: number;
   readonly warmUpMinutes: number;
@@ -48,7 +55,7 @@ Measures this server and a real etcd side by side, with the same load, on the sa
 
   --only LIST      workloads: ${WORKLOAD_NAMES.join(',')}
                    Default: all but ageing, everyday, footprint, large, light-load, list,
-                   stalled-snapshot, steady; apiserver only with Kubernetes in
+                   questions, stalled-snapshot, steady; apiserver only with Kubernetes in
                    $ETCDKIT_KUBERNETES_BIN_DIR; go-client only with --benchmark
   --server WHICH   ours, etcd or both (default both; with --profile: ours)
   --seconds N      measured time of one run (default 4)
@@ -65,7 +72,10 @@ Measures this server and a real etcd side by side, with the same load, on the sa
                    (default 200)
   --rounds N       rounds of changes for apiserver (default 15)
   --objects N      keys, and uncompacted revisions, for footprint (default 15000)
-  --rows PATTERN   commands for footprint, such as 'history|revert' (default: all)
+  --rows PATTERN   rows of footprint and questions, such as 'history|revert' (default: all)
+  --size N         megabytes of data for questions (default 300)
+  --shapes LIST    of ${SHAPE_NAMES.join(',')} (default mixed,flat,large)
+  --keep DIR       keep that data in DIR, and use what an earlier run has left there
   --minutes N      length of ageing, at least 4 (default 30)
   --warm-up N      minutes of the same load before that (default: as many as --minutes)
   --interpreted    age our programs without V8's compilers, whose code can hide a small leak
@@ -98,6 +108,9 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
       rounds: { type: 'string', default: '15' },
       objects: { type: 'string', default: '15000' },
       rows: { type: 'string', default: '' },
+      size: { type: 'string', default: '300' },
+      shapes: { type: 'string' },
+      keep: { type: 'string' },
       'warm-up': { type: 'string' },
       interpreted: { type: 'boolean', default: false },
       minutes: { type: 'string', default: '30' },
@@ -124,6 +137,9 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
     rounds: positive('rounds', values.rounds),
     objects: positive('objects', values.objects),
     rows: values.rows,
+    size: positive('size', values.size),
+    shapes: values.shapes?.split(',').map(shapeOf),
+    keptDirectory: values.keep,
     warmUpMinutes: positive('warm-up', values['warm-up'] ?? values.minutes),
     isInterpreted: values.interpreted,
     minutes: positive('minutes', values.minutes),
@@ -142,6 +158,7 @@ function workloadsOf(list: string | undefined, hasBenchmark: boolean): readonly 
       'large',
       'light-load',
       'list',
+      'questions',
       'stalled-snapshot',
       'steady',
     ];
@@ -155,6 +172,12 @@ function workloadsOf(list: string | undefined, hasBenchmark: boolean): readonly 
     if (found === 'go-client' && !hasBenchmark) throw new Error('go-client needs --benchmark');
     return found;
   });
+}
+
+function shapeOf(name: string): ShapeName {
+  const found = SHAPE_NAMES.find((known) => known === name);
+  if (found === undefined) throw new Error(`no shape ${name}: ${SHAPE_NAMES.join(', ')}`);
+  return found;
 }
 
 function serversOf(given: string | undefined, isProfiled: boolean): readonly ServerKind[] {

@@ -105,6 +105,14 @@ export class ServerProcess {
     return { port: this.port, tls: this.#tls, token: this.token };
   }
 
+  get endpoint(): string {
+    return `127.0.0.1:${this.port}`;
+  }
+
+  get dataDirectory(): string {
+    return join(this.directory, 'data');
+  }
+
   get pid(): number {
     if (this.#child?.pid === undefined) throw new Error('the server is not running');
     return this.#child.pid;
@@ -126,7 +134,7 @@ export class ServerProcess {
         ...this.#flags,
         ...tlsFlags(this.#tls),
         `--name=${this.#name}`,
-        `--data-dir=${join(this.directory, 'data')}`,
+        `--data-dir=${this.dataDirectory}`,
         `--listen-client-urls=${client}`,
         `--advertise-client-urls=${client}`,
         `--listen-peer-urls=${this.peerUrl}`,

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { peakOf } from './process-tree.js';
 import type { ServerProgram } from './server-process.js';
 
 /**
@@ -49,18 +49,4 @@ export function runTool(
       else reject(new Error(`${program.command} ${args.join(' ')}: exit ${code}\n${errors}`));
     });
   });
-}
-
-/** Returns the peak memory of a process and its children in bytes; 0 if it has ended. */
-export function peakOf(pid: number | string | undefined): number {
-  try {
-    const status = readFileSync(`/proc/${pid}/status`, 'latin1');
-    const own = Number(/^VmHWM:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0) * 1024;
-    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').split(' ');
-    return children.reduce((sum, child) => sum + (child === '' ? 0 : peakOf(child)), own);
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT' || code === 'ESRCH') return 0;
-    throw error;
-  }
 }

@@ -1,7 +1,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { peakOf } from './process-tree.js';
 import type { ServerProgram } from './server-process.js';
-import { peakOf, type ToolRun } from './tool-process.js';
+import type { ToolRun } from './tool-process.js';
 
 /** The requests of a browser for the first view. Those of one step are sent together. */
 const STEPS = [[''], ['page.js', 'page.css'], ['api/overview'], ['api/activity', 'api/changes']];

@@ -56,6 +56,7 @@ export const WORKLOAD_NAMES = [
   'past',
   'fortnight',
   'footprint',
+  'questions',
   'large',
   'light-load',
   'stalled-snapshot',

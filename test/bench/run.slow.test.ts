@@ -35,6 +35,18 @@ describe.skipIf(!hasRealEtcd)('npm run bench', () => {
     for (const { title, values } of rows) expect(values.ours, title).toBeGreaterThan(0);
   });
 
+  test('gets the same answers from a snapshot as from etcd, and keeps the data if asked', async () => {
+    const directory = await tempDir();
+    const [json, kept] = [join(directory, 'figures.json'), join(directory, 'kept')];
+    const args = ['--only=questions', '--size=1', '--shapes=flat', '--runs=1', '--json', json];
+    const places = ['--etcd', REAL_ETCD, '--dir', directory, '--keep', kept];
+    execFileSync(process.execPath, [RUN, ...args, ...places], { stdio: 'pipe' });
+    const { figures }: { figures: Figure[] } = JSON.parse(readFileSync(json, 'utf8'));
+    expect(figures).toHaveLength(10);
+    for (const { title, ratio } of figures) expect(ratio, title).toBeGreaterThan(0);
+    expect(readdirSync(kept)).toEqual(['questions-flat-1']);
+  });
+
   test('refuses a profile unless only etcdkit is measured', () => {
     expect(() =>
       execFileSync(process.execPath, [RUN, '--profile', 'x', '--server', 'both'], {
