@@ -32,10 +32,11 @@ export function isPlainList(value: PlainValue | undefined): value is readonly Pl
 
 /** Whether two values are equal, whatever the order of their members. */
 export function isSameValue(one: PlainValue | undefined, other: PlainValue | undefined): boolean {
+  if (one === other) return true;
   if (isPlainList(one) && isPlainList(other)) {
     return one.length === other.length && one.every((item, at) => isSameValue(item, other[at]));
   }
-  if (!isPlainObject(one) || !isPlainObject(other)) return one === other;
+  if (!isPlainObject(one) || !isPlainObject(other)) return false;
   const names = Object.keys(one);
   const isSame = (name: string) =>
     Object.hasOwn(other, name) && isSameValue(one[name], other[name]);

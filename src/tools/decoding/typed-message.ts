@@ -46,6 +46,16 @@ const SPECIAL_TYPES: ReadonlyMap<string, Convert> = new Map<string, Convert>([
 /** Maximum nesting depth of messages. A few types contain themselves. */
 const MAX_DEPTH = 200;
 
+/**
+ * For each type of a top-level part, such as a pod's `spec`, the last one that was decoded. A history
+ * decodes two versions of an object in a row, and most of their parts are the same. They then share
+ * one result, which also makes their comparison quick.
+ */
+const lastParts = new Map<string, { readonly bytes: Buffer; readonly value: PlainObject }>();
+const MAX_SHARED_BYTES = 64 * 1024;
+
+const NO_VALUES: readonly WireValue[] = [];
+
 /** The JSON form of an empty map value, keyed by the first character of the value's shape. */
 const EMPTY_VALUES: Readonly<Record<string, PlainValue>> = { y: '', '<': [] };
 
@@ -61,32 +71,35 @@ export interface Reading {
  * appended, with their field numbers as names, unless they are empty.
  */
 export function typedMessage(type: string, message: Buffer, reading: Reading): PlainObject {
-  return plainObject(members(type, message, reading, MAX_DEPTH));
+  return members(type, message, reading, MAX_DEPTH);
 }
 
+/** @param result the object that gets the members. Default: a new one. */
 function members(
   type: string,
   message: Buffer,
   reading: Reading,
   depth: number,
-): [string, PlainValue][] {
+  result: Record<string, PlainValue> = plainObject([]),
+): PlainObject {
   const found = readFields(message, reading.damage);
   const fields = fieldsOf(type);
-  const result: [string, PlainValue][] = [];
   let known = 0;
   for (const field of fields) {
-    if (found.has(field.number)) known++;
+    const values = found.get(field.number);
+    if (values !== undefined) known++;
     if (field.name === '') {
-      const inner = lastBytes(found.get(field.number));
-      result.push(...members(field.shape, inner, reading, depth - 1));
+      members(field.shape, lastBytes(values), reading, depth - 1, result);
       continue;
     }
-    const value = fieldValue(field.shape, found.get(field.number) ?? [], reading, depth);
-    if (!isOmitted(field, value)) result.push([field.name, value]);
+    const value = fieldValue(field.shape, values ?? NO_VALUES, reading, depth);
+    if (!isOmitted(field, value)) result[field.name] = value;
   }
-  const unknown = known === found.size ? [] : unknownMembers(found, fields);
-  if (reading.onUnknownField === undefined) return [...result, ...unknown];
-  for (const [number] of unknown) reading.onUnknownField(`field ${number} of ${type}`);
+  if (known === found.size) return result;
+  for (const [number, value] of unknownMembers(found, fields)) {
+    if (reading.onUnknownField === undefined) result[number] = value;
+    else reading.onUnknownField(`field ${number} of ${type}`);
+  }
   return result;
 }
 
@@ -109,11 +122,17 @@ function isEmpty(value: WireValue): boolean {
 /** Follows the rules of Go's JSON package for `omitempty` and `omitzero`. */
 function isOmitted({ omitsEmpty, omitsZero, shape }: Field, value: PlainValue): boolean {
   if (omitsZero && value === null) return true;
-  if (!omitsEmpty) return false;
-  if (shape.startsWith('*')) return value === null;
+  if (!omitsEmpty || (value !== null && value !== '' && value !== 0 && value !== false))
+    return false;
+  if (shape[0] === '*') return value === null;
   // A message is never empty, even if nothing in it is set.
-  if (shape.includes('.') && !/^[[{<]/.test(shape)) return false;
-  return value === null || value === '' || value === 0 || value === false;
+  return isNullIfAbsent(shape) || !shape.includes('.');
+}
+
+/** Whether a shape is that of an optional value, a list or a map. */
+function isNullIfAbsent(shape: string): boolean {
+  const first = shape[0];
+  return first === '*' || first === '[' || first === '{' || first === '<';
 }
 
 /** Returns the value of a field. An absent field has the zero value of its type. */
@@ -123,12 +142,12 @@ function fieldValue(
   reading: Reading,
   depth: number,
 ): PlainValue {
+  if (values.length === 0 && isNullIfAbsent(shape)) return null;
   const inner = shape.slice(1);
   switch (shape[0]) {
     case '*':
-      return values.length === 0 ? null : fieldValue(inner, values, reading, depth);
+      return fieldValue(inner, values, reading, depth);
     case '[':
-      if (values.length === 0) return null;
       return values.map((value) => fieldValue(inner, [value], reading, depth));
     case '<': {
       const items = readFields(lastBytes(values), reading.damage).get(1) ?? [];
@@ -137,7 +156,7 @@ function fieldValue(
         : items.map((item) => fieldValue(inner, [item], reading, depth));
     }
     case '{':
-      return values.length === 0 ? null : mapValue(inner, values, reading, depth);
+      return mapValue(inner, values, reading, depth);
   }
   return shape.includes('.')
     ? messageValue(shape, lastBytes(values), reading, depth)
@@ -148,7 +167,14 @@ function messageValue(type: string, message: Buffer, reading: Reading, depth: nu
   const special = specialValue(type, message, reading.damage);
   if (special !== undefined) return special;
   if (depth === 0) return message.toString('base64');
-  return plainObject(members(type, message, reading, depth - 1));
+  const isShared =
+    depth === MAX_DEPTH && message.length <= MAX_SHARED_BYTES && !reading.onUnknownField;
+  const last = isShared ? lastParts.get(type) : undefined;
+  if (last?.bytes.equals(message)) return last.value;
+  const value = members(type, message, reading, depth - 1);
+  if (isShared && reading.damage.text === undefined)
+    lastParts.set(type, { bytes: Buffer.from(message), value });
+  return value;
 }
 
 function mapValue(
@@ -167,7 +193,7 @@ function mapValue(
 }
 
 function scalarValue(shape: string, value: WireValue | undefined): PlainValue {
-  const bytes = Buffer.isBuffer(value) ? value : undefined;
+  const bytes = typeof value === 'object' ? value : undefined;
   const integer = typeof value === 'bigint' ? value : 0n;
   switch (shape) {
     case 's':

@@ -73,7 +73,7 @@ function readValue(reader: BinaryReader, tag: number, damage: Damage): WireValue
     reader.skip(tag);
     return reader.buf.subarray(start, reader.pos);
   }
-  const length = Number(reader.uint64());
+  const length = reader.uint64Saturated();
   const start = reader.pos;
   const end = Math.min(start + length, reader.len);
   if (end < start + length) damage.add(reader.buf, end, 'truncated field');

@@ -60,9 +60,11 @@ export function* changedFields(
   path = '',
   depth = 0,
 ): Generator<FieldDifference> {
+  // Most of an object is unchanged, and this is far cheaper than naming each of its fields.
+  if (isDeepStrictEqual(before, after)) return;
   const members = depth < MAX_DEPTH ? membersOfBoth(before, after) : undefined;
   if (members === undefined) {
-    if (!isDeepStrictEqual(before, after)) yield { path, before, after };
+    yield { path, before, after };
     return;
   }
   const [old, current] = members;

@@ -443,11 +443,14 @@ function pathAt(object: PlainValue, field: string, directory: string): string | 
 function valuesAt(object: PlainValue, path: string): PlainValue[] {
   let values = [object];
   for (const name of path.split('.')) {
-    values = values.flatMap((value) => {
+    const members: PlainValue[] = [];
+    for (const value of values) {
       const member = isPlainObject(value) ? value[name] : undefined;
-      if (member === undefined) return [];
-      return isPlainList(member) ? [...member] : [member];
-    });
+      if (isPlainList(member)) for (const item of member) members.push(item);
+      else if (member !== undefined) members.push(member);
+    }
+    if (members.length === 0) return members;
+    values = members;
   }
   return values;
 }

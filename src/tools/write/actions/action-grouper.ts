@@ -100,6 +100,8 @@ export class ActionGrouper {
   readonly #options: GroupingOptions;
   readonly #autoscalers: Autoscalers;
   readonly #actions = new Set<Action>();
+  /** Is kept between drops, because a new iterator would step over all dropped actions. */
+  #oldest: Iterator<Action> | undefined;
   /** The actions that a further change can join. The most recent one is last. */
   #open: Burst[] = [];
   /**
@@ -353,8 +355,9 @@ export class ActionGrouper {
   }
 
   #dropOldest(): void {
-    for (const oldest of this.#actions) {
-      if (this.#keptCount <= MAX_KEPT_CHANGES || this.#actions.size === 1) return;
+    while (this.#keptCount > MAX_KEPT_CHANGES && this.#actions.size > 1) {
+      this.#oldest ??= this.#actions.values();
+      const oldest = this.#oldest.next().value as Action;
       this.#actions.delete(oldest);
       this.#keptCount -= oldest.changes.size;
       this.droppedCount++;

@@ -132,8 +132,9 @@ export async function observe(
 }
 
 function droppedReferences(before: PlainObject, after: PlainObject, namespace: string): string[] {
-  const remaining = referencesOf(after, namespace);
-  return referencesOf(before, namespace).filter((path) => !remaining.includes(path));
+  const earlier = referencesOf(before, namespace);
+  const remaining = earlier.length === 0 ? [] : referencesOf(after, namespace);
+  return earlier.filter((path) => !remaining.includes(path));
 }
 
 function recordOf(
