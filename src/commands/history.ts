@@ -125,9 +125,13 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
       const printer = new ActionPrinter({ ...shown, history, connection });
       summary = await this.answer([request], question, printer);
     } else {
-      const areEnough = maySkipEarlier ? history.fillsLimit : undefined;
+      const enoughTest = maySkipEarlier ? history.limitTest : undefined;
       try {
-        summary = await this.answer([request], historyQuestion({ ...options, areEnough }), history);
+        summary = await this.answer(
+          [request],
+          historyQuestion({ ...options, enoughTest }),
+          history,
+        );
       } catch (error) {
         await history.interrupt();
         throw error;

@@ -3,7 +3,11 @@ import { type PlainValue, plainObject } from '../../base/plain-value.js';
 import { isLatest } from '../../base/recovery-target.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import type { MarkedChange } from '../../tools/read/change-facts.js';
-import type { HistoryBatch, HistorySummary } from '../../tools/read/history-question.js';
+import type {
+  EnoughTest,
+  HistoryBatch,
+  HistorySummary,
+} from '../../tools/read/history-question.js';
 import type { ReadResult } from '../../tools/read/read.js';
 import { restoreText } from '../../tools/read/restore-text.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
@@ -11,7 +15,7 @@ import { spanText } from '../../tools/sources/gaps.js';
 import type { Restore } from '../../tools/sources/lineage.js';
 import { extendDecoding, hidesBookkeeping } from '../decoding/decode-flags.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
-import { changeRecord, changeText } from '../output/change-text.js';
+import { type ChangeTextOptions, changeRecord, changeText } from '../output/change-text.js';
 import { type RecordFormat, recordText } from '../output/key-records.js';
 import { mapped, writeOutput } from '../output/output.js';
 import type { ShownOptions } from '../output/shown-value.js';
@@ -45,6 +49,7 @@ interface HistoryPrinterOptions extends HistoryArguments {
 export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummary> {
   readonly #options: HistoryPrinterOptions;
   readonly #isOneKey: boolean;
+  readonly #textOptions: ChangeTextOptions;
   /** Formats the changes if they are shown with times. */
   readonly #view: TimedView | undefined;
   /**
@@ -56,6 +61,10 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
   constructor(options: HistoryPrinterOptions) {
     this.#options = options;
     this.#isOneKey = options.range.rangeEnd.length === 0;
+    this.#textOptions = extendDecoding(this.#shownDecoding, {
+      showsKey: !this.#isOneKey,
+      showsValues: !options.input.flags.summary,
+    });
     if (options.hasTimes || options.isForPerson) this.#view = this.#timedView();
   }
 
@@ -73,11 +82,14 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
       await this.#flush();
   }
 
-  /** Whether some changes have as many that are shown as `--limit` asks for. Prints nothing. */
-  readonly fillsLimit = (batches: readonly HistoryBatch[]): boolean => {
+  /** Returns a test of whether as many changes are shown as `--limit` asks for. Prints nothing. */
+  readonly limitTest = (): EnoughTest => {
     const view = this.#view && this.#timedView();
-    const counts = batches.map((batch) => (view?.entries(batch) ?? batch.changes).length);
-    return counts.reduce((sum, count) => sum + count, 0) >= this.#options.input.flags.limit;
+    let count = 0;
+    return (batch) => {
+      count += (view?.entries(batch) ?? batch.changes).length;
+      return count >= this.#options.input.flags.limit;
+    };
   };
 
   /** Prints the changes that were read before a failure, unless only the last ones are wanted. */
@@ -142,10 +154,9 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
   }
 
   #textOf(change: MarkedChange): string {
-    const { format, input } = this.#options;
-    const options = { ...this.#shownDecoding, showsKey: !this.#isOneKey };
-    if (format !== undefined) return changeRecord(change, format, options);
-    return `${changeText(change, { ...options, showsValues: !input.flags.summary })}\n`;
+    const { format } = this.#options;
+    if (format !== undefined) return changeRecord(change, format, this.#textOptions);
+    return `${changeText(change, this.#textOptions)}\n`;
   }
 
   /**

@@ -154,7 +154,9 @@ export class Changes {
       if (isNext) taken++;
       return isNext;
     };
-    const request = { range: prefixRange(keyBytes(prefix)), from, to };
+    const wantedKeys = new Set(unknown.map(({ key }) => key));
+    const keyFilter = (key: Buffer): boolean => wantedKeys.has(keyText(key));
+    const request = { range: prefixRange(keyBytes(prefix)), from, to, keyFilter };
     let at = first;
     for await (const batch of keyHistory(keys, request, revisions, isWanted)) {
       for (const change of batch) {

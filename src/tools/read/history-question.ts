@@ -9,7 +9,7 @@ import { marked } from '../decoding/secret-value.js';
 import { hasLog, isJoined, obstaclesOf } from '../sources/abilities.js';
 import { reachBack, spanText } from '../sources/gaps.js';
 import type { Restore } from '../sources/lineage.js';
-import { recentStarts, uncompactedStart } from '../sources/recent-windows.js';
+import { recentStarts, recentStartsInFiles, uncompactedStart } from '../sources/recent-windows.js';
 import { restoresIn, timelineFlags } from '../sources/restores.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 import { boundsText } from '../sources/time/choose-revision.js';
@@ -19,6 +19,11 @@ import { type HistoryOptions, HistoryReader } from './history.js';
 import type { HistoryPeriod } from './history-period.js';
 import type { ObjectHistory } from './object-history.js';
 import type { Question } from './read.js';
+
+/** The changes of a window are kept for the answer up to this size. A larger one is read again. */
+const MAX_HELD_BYTES = 32 * 1024 * 1024;
+/** Estimated size in bytes of a change without its values. */
+const CHANGE_BYTES = 500;
 
 interface HistoryQuestionOptions extends HistoryOptions {
   /**
@@ -35,16 +40,14 @@ interface HistoryQuestionOptions extends HistoryOptions {
   /** Whether commands with these revisions are printed, which have to name their timeline. */
   readonly namesTimeline?: boolean | undefined;
   /**
-   * Set if only the latest changes are shown. It tells whether some recent changes are enough for that.
-   * If so, and if it would be costly for a running cluster, the earlier ones are not read.
+   * Set if only the latest changes are shown. It returns a new test for each window of recent
+   * revisions. If that passes, the earlier revisions of a long history are not read.
    */
-  readonly areEnough?: EnoughTest | undefined;
+  readonly enoughTest?: ((source: KeySource) => EnoughTest) | undefined;
 }
 
-type EnoughTest = (
-  batches: readonly HistoryBatch[],
-  source: KeySource,
-) => boolean | Promise<boolean>;
+/** Gets the batches of a window in order, and tells whether those so far are enough. */
+export type EnoughTest = (batch: HistoryBatch) => boolean | Promise<boolean>;
 
 /** Some changes, in order. Each has the value that it replaced. */
 export interface HistoryBatch {
@@ -59,7 +62,7 @@ export interface HistorySummary
   readonly isCompactionReported: boolean;
   /** Says how to read what came before a history without a start, if it cannot be joined. */
   readonly earlierTimelines: readonly string[];
-  /** Set if the changes before this revision were not read, see `areEnough`. */
+  /** Set if the changes before this revision were not read, see `enoughTest`. */
   readonly readFrom: number | undefined;
   readonly deletedNamespaces: ObjectHistory['deletions'];
   readonly restores: readonly Restore[];
@@ -131,7 +134,7 @@ interface Reading {
 
 /** Looks for enough changes in growing windows from the end, and else reads all that is asked for. */
 async function chooseReading(source: KeySource, options: HistoryQuestionOptions): Promise<Reading> {
-  const { range, scope = range, from = 0, to, areEnough } = options;
+  const { range, scope = range, from = 0, to, enoughTest } = options;
   const period = options.period && {
     ...options.period,
     onNotice: onceEach(options.period.onNotice),
@@ -140,26 +143,54 @@ async function chooseReading(source: KeySource, options: HistoryQuestionOptions)
     period
       ? (await import('./history-period.js')).revisionsOf(period, source, { from: first, to })
       : { from: first, to, chronology: undefined };
-  const endsByTime = period?.until !== undefined;
-  const mayCut = areEnough !== undefined && !endsByTime;
+  if (enoughTest !== undefined && source.kind !== 'cluster') {
+    const whole = await spanFrom(from);
+    await reachBack(source, whole.from);
+    for (const start of await recentStartsInFiles(source, whole)) {
+      const reading = await ifEnough(source, whole, start, enoughTest(source), options);
+      if (reading !== undefined) return reading;
+    }
+    return readingOf(source, whole, options);
+  }
+  // Even the times of a long history are costly for a cluster, so the windows are chosen first.
+  const mayCut = enoughTest !== undefined && period?.until === undefined;
   const recent = mayCut ? await recentStarts(source, scope, { from, to }) : [];
   const starts =
     mayCut && recent.length === 0 ? await uncompactedStart(source, { from, to }) : recent;
   const earliest = starts.at(-1);
-  if (areEnough === undefined || earliest === undefined)
+  if (enoughTest === undefined || earliest === undefined)
     return readingOf(source, await spanFrom(from), options);
   const widest = await spanFrom(earliest);
   for (const start of starts) {
     // The period begins within this window, so it is short.
     if (start < widest.from) return readingOf(source, widest, options);
-    const reading = readingOf(source, { ...widest, from: start, keptFrom: undefined }, options);
-    const batches: HistoryBatch[] = [];
-    for await (const batch of reading.batches) batches.push(batch);
-    const needsMore = reading.reader.objects?.needsEarlierChanges === true;
-    if (!needsMore && (await areEnough(batches, source)))
-      return { ...reading, batches, isCut: true };
+    const reading = await ifEnough(source, widest, start, enoughTest(source), options);
+    if (reading !== undefined) return reading;
   }
   return readingOf(source, await spanFrom(from), options);
+}
+
+/** Reads the end of a span from `start` on, and returns that reading if it passes the test. */
+async function ifEnough(
+  source: KeySource,
+  whole: ReadSpan,
+  start: number,
+  test: EnoughTest,
+  options: HistoryOptions,
+): Promise<Reading | undefined> {
+  const span = { ...whole, from: start, keptFrom: undefined };
+  const reading = readingOf(source, span, options);
+  const held: HistoryBatch[] = [];
+  let [bytes, isEnough] = [0, false];
+  for await (const batch of reading.batches) {
+    isEnough ||= await test(batch);
+    for (const { keyValue, previous } of batch.changes)
+      bytes += CHANGE_BYTES + keyValue.value.length + (previous?.value.length ?? 0);
+    if (bytes <= MAX_HELD_BYTES) held.push(batch);
+  }
+  if (!isEnough || reading.reader.objects?.needsEarlierChanges) return undefined;
+  if (bytes <= MAX_HELD_BYTES) return { ...reading, batches: held, isCut: true };
+  return { ...readingOf(source, { ...span, to: reading.reader.revision }, options), isCut: true };
 }
 
 function readingOf(source: KeySource, span: ReadSpan, options: HistoryOptions): Reading {

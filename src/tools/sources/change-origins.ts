@@ -16,6 +16,10 @@ export async function* withOrigins(
   let origins: ReadonlyMap<number, RequestOrigin> | undefined;
   for await (const changes of batches) {
     if (changes.length > 0) origins ??= await originsOf(source, range);
+    if (!origins?.size) {
+      yield changes;
+      continue;
+    }
     yield changes.map((change) => {
       const origin = change.gap ? undefined : origins?.get(change.keyValue.modRevision);
       return origin === undefined ? change : { ...change, origin };

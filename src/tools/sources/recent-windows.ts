@@ -1,11 +1,11 @@
-import { isJoined, isRunning, sourceAt } from './abilities.js';
-import { newestFirst } from './gaps.js';
+import { hasLog, isJoined, isRunning, sourceAt } from './abilities.js';
+import { lossesIn, newestFirst } from './gaps.js';
 import type { KeySource, RevisionSpan, SourceRange } from './source.js';
 
 /** The first window has this many revisions, and each further one this many times the last. */
 const FIRST_WINDOW = 250;
 const GROWTH = 4;
-/** The changes of a window are held in memory, so {@link uncompactedStart} gives no longer one. */
+/** {@link uncompactedStart} gives no longer window, because it is read in addition if it fails. */
 const MAX_OWN_REVISIONS = 4_000;
 
 /**
@@ -45,6 +45,28 @@ export async function uncompactedStart(
   const { current, compacted } = await (await sourceAt(source, undefined)).revisions();
   const length = Math.min(span.to ?? current, current) - compacted;
   return span.from < compacted && length > 0 && length <= MAX_OWN_REVISIONS ? [compacted + 1] : [];
+}
+
+/**
+ * Like {@link recentStarts}, for files and backups. A window has at most a quarter of the span, so
+ * those that fail add little to the read of the whole. There are none if the span is known to lack
+ * changes, or comes from a log, because only the whole read reports what is missing.
+ */
+export async function recentStartsInFiles(
+  source: KeySource,
+  span: { readonly from: number; readonly to: number | undefined },
+): Promise<number[]> {
+  const revisions = await source.revisions();
+  const { current, compacted } = revisions;
+  const [oldest, to] = [Math.max(span.from, compacted + 1), Math.min(span.to ?? current, current)];
+  const isLost = span.from > 0 && Math.max(2, span.from) <= compacted;
+  const isFromLog =
+    hasLog(source) && oldest <= ((await source.database?.revisions())?.compacted ?? to);
+  if (isLost || isFromLog || lossesIn(revisions, oldest, to).length > 0) return [];
+  const starts: number[] = [];
+  for (let width = FIRST_WINDOW; to - GROWTH * width >= oldest; width *= GROWTH)
+    starts.push(to - width + 1);
+  return starts;
 }
 
 /**

@@ -49,13 +49,16 @@ export interface ActionsSummary extends HistorySummary {
  */
 export function actionsQuestion(options: ActionsOptions): Question<ListedAction, ActionsSummary> {
   const { decoding, limit, maySkipEarlier } = options;
-  const areEnough: ActionsOptions['areEnough'] = async (batches, source) => {
-    const grouper = new ActionGrouper({ source, decoding, chronology: batches[0]?.chronology });
-    for (const { changes } of batches) await grouper.see(changes.map(revealedChange));
-    // The first action may have begun before these changes.
-    return grouper.actions.length > limit;
+  const enoughTest: ActionsOptions['enoughTest'] = (source) => {
+    let grouper: ActionGrouper | undefined;
+    return async ({ changes, chronology }) => {
+      grouper ??= new ActionGrouper({ source, decoding, chronology });
+      await grouper.see(changes.map(revealedChange));
+      // The first action may have begun before these changes.
+      return grouper.actions.length > limit;
+    };
   };
-  const history = historyQuestion({ ...options, ...(maySkipEarlier && { areEnough }) });
+  const history = historyQuestion({ ...options, ...(maySkipEarlier && { enoughTest }) });
   return {
     scope: history.scope,
     async *answer(sources, report) {
