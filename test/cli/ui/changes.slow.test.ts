@@ -23,12 +23,10 @@ function versionAt(modRevision: number): KeyValue {
   });
 }
 
-const keys: Pick<KeySource, 'kind' | 'revisions' | 'page' | 'changes'> = {
+const keys: Pick<KeySource, 'kind' | 'revisions' | 'lookUp' | 'changes'> = {
   kind: 'database',
   revisions: async () => ({ current: REVISIONS, compacted: 0 }),
-  page: async ({ revision = REVISIONS }) => {
-    return { revision, keyValues: [versionAt(revision)], rest: undefined };
-  },
+  lookUp: async (lookups) => lookups.map(({ revision }) => versionAt(revision)),
   async *changes({ from = 2, to = REVISIONS }) {
     for (let at = from; at <= to; at++) yield [{ isDelete: false, keyValue: versionAt(at) }];
   },
