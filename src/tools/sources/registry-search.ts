@@ -2,7 +2,7 @@ import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { sharedPrefixLength } from '../../base/key-coverage.js';
 import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
 import { isCounting, sourceAt } from './abilities.js';
-import { type Probe, probeOf } from './range-probe.js';
+import { RangeProbe } from './range-probe.js';
 import { type KeySource, prefixRange } from './source.js';
 
 /** Maximum number of directories in which a registry is looked for. */
@@ -36,7 +36,7 @@ export async function searchRegistries(
   revision: number | undefined,
 ): Promise<string[]> {
   const isLive = isCounting(await sourceAt(source, revision));
-  const directories = new Directories((prefix) => probeOf(source, revision, prefix), isLive);
+  const directories = new Directories(source, revision, isLive);
   const found: string[] = [];
   const queue: KeyText[] = [''];
   for (const parent of queue) {
@@ -58,26 +58,28 @@ export async function searchRegistries(
  * the values, which show the cost. After that, keys with similar names are taken to hide none.
  */
 class Directories {
-  readonly #probeOf: (prefix: Buffer) => Promise<Probe>;
+  readonly #source: KeySource;
+  readonly #revision: number | undefined;
   readonly #isLive: boolean;
   #bytes = 0;
   #bytesPerKey = 0;
   #leaps = 0;
 
-  constructor(probeOf: (prefix: Buffer) => Promise<Probe>, isLive: boolean) {
-    this.#probeOf = probeOf;
+  constructor(source: KeySource, revision: number | undefined, isLive: boolean) {
+    this.#source = source;
+    this.#revision = revision;
     this.#isLive = isLive;
   }
 
   async *below(parent: KeyText): AsyncGenerator<KeyText> {
     const whole = prefixRange(keyBytes(parent));
-    const read = await this.#probeOf(keyBytes(parent));
+    const [probe, revision] = [new RangeProbe(this.#source, whole), this.#revision];
     let [range, limit] = [whole, this.#isLive ? 1 : MAX_PAGE_KEYS];
     let previous: KeyText = '';
     for (;;) {
       const isSpent = this.#bytes >= MAX_READ_BYTES;
       const keysOnly = isSpent || !this.#isLive;
-      const page = await read({ range, limit: isSpent ? 1 : limit, keysOnly });
+      const page = await probe.page({ range, revision, limit: isSpent ? 1 : limit, keysOnly });
       const keys = page.keyValues.map(({ key }) => keyText(key));
       const children = keys.map((key) => key.slice(0, key.indexOf('/', parent.length) + 1));
       yield* new Set(children.filter((child) => child !== ''));

@@ -14,7 +14,7 @@ import {
 import type { Resource } from '../decoding/resources.js';
 import type { SelectionMatches } from '../decoding/selection-matches.js';
 import { isJoined } from './abilities.js';
-import { probeOf } from './range-probe.js';
+import { RangeProbe } from './range-probe.js';
 import { hasKeys, searchRegistries } from './registry-search.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from './source.js';
 
@@ -106,7 +106,8 @@ export async function* selectedObjects(
   { selector, ranges, decoding }: SelectedKeys,
 ): AsyncGenerator<ObjectKey & { readonly keyValue: KeyValue }> {
   for (const range of ranges) {
-    for await (const { keyValues } of keyPages(source, { range, revision })) {
+    const probe = new RangeProbe(source, range);
+    for await (const { keyValues } of keyPages(probe, { range, revision })) {
       for (const keyValue of keyValues) {
         const object = selector.select(keyValue.key);
         if (object && matchesContent(selector.selection, keyValue, decoding))
@@ -129,7 +130,8 @@ export async function findMatches(
   if (matches.unmatched() === undefined) return;
   const keysOnly = selector.selection.content === undefined;
   for (const range of ranges) {
-    for await (const { keyValues } of keyPages(source, { range, revision, keysOnly })) {
+    const probe = new RangeProbe(source, range);
+    for await (const { keyValues } of keyPages(probe, { range, revision, keysOnly })) {
       for (const keyValue of keyValues) {
         const object = selector.select(keyValue.key);
         if (object && matchesContent(selector.selection, keyValue, decoding)) matches.see(object);
@@ -173,9 +175,9 @@ async function* directoriesOf(
 ): AsyncGenerator<string> {
   let last: string | undefined;
   let range: SourceRange | undefined = prefixRange(Buffer.from(prefix));
-  const read = await probeOf(source, revision, Buffer.from(prefix));
+  const probe = new RangeProbe(source, range);
   while (range !== undefined) {
-    const page = await read({ range, limit: PROBE_KEYS, keysOnly: true });
+    const page = await probe.page({ range, revision, limit: PROBE_KEYS, keysOnly: true });
     for (const { key } of page.keyValues) {
       const path = pathOf(key.toString());
       if (path !== undefined && path !== last) yield path;

@@ -5,6 +5,7 @@ import { hasLog } from '../sources/abilities.js';
 import { requireSound } from '../sources/completeness.js';
 import { knownKey, lossesIn, revisionBefore } from '../sources/gaps.js';
 import { lastBackupRevision } from '../sources/open/stored-history.js';
+import { RangeProbe } from '../sources/range-probe.js';
 import { eachKey, type KeySource, keyAt } from '../sources/source.js';
 import {
   type ChangeSearch,
@@ -84,8 +85,8 @@ export async function isStateMeant(
   revision?: number,
 ): Promise<boolean> {
   const pairs = joinKeys(
-    eachKey(source, { range, revision }),
-    eachKey(cluster, { range }),
+    eachKey(new RangeProbe(source, range), { range, revision }),
+    eachKey(new RangeProbe(cluster, range), { range }),
     'lease',
   );
   for await (const { kind, before: stored, after: present } of pairs) {

@@ -5,7 +5,8 @@ import type { DecodeOptions } from '../decoding/decode-value.js';
 import { BITMAPS } from '../kubernetes/objects/allocation-bitmap.js';
 import { RegistryWrites } from '../kubernetes/objects/registry-writes.js';
 import { type ObjectRestoreOptions, planRange } from '../kubernetes/objects/restore-objects.js';
-import { eachKey, type KeySource, keyAt, type SourceRange } from '../sources/source.js';
+import { RangeProbe } from '../sources/range-probe.js';
+import { eachKey, type KeySource, keysAt, type SourceRange } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
 import type { PlanBatch, WritePlan, Writer } from './apply-plan.js';
 import type { KeyOutcome } from './write-report.js';
@@ -129,20 +130,18 @@ export class KeyPlan implements WritePlan {
   /** Yields every key of the range that either side has, in order. */
   async *keys(): AsyncGenerator<PlannedKey[]> {
     const { from, into, range, signal } = this.#options;
-    const stored = eachKey(from.source, { range, revision: from.revision });
-    const current = eachKey(into, { range, revision: this.revision });
-    let [batch, bytes] = [[] as PlannedKey[], 0];
+    const stored = eachKey(new RangeProbe(from.source, range), { range, revision: from.revision });
+    const current = eachKey(new RangeProbe(into, range), { range, revision: this.revision });
+    let [batch, bytes] = [[] as KeyPair<KeyValue>[], 0];
     for await (const pair of joinKeys(stored, current, 'lease')) {
       signal?.throwIfAborted();
-      const { key, before, after } = pair;
-      const kind = await this.#kindOf(pair);
-      batch.push({ kind, key, stored: before, current: after, isWritten: this.#isWritten(kind) });
-      bytes += (before?.value.length ?? 0) + (after?.value.length ?? 0);
+      batch.push(pair);
+      bytes += (pair.before?.value.length ?? 0) + (pair.after?.value.length ?? 0);
       if (batch.length < BATCH_KEYS && bytes < BATCH_BYTES) continue;
-      yield batch;
+      yield await this.#planned(batch);
       [batch, bytes] = [[], 0];
     }
-    yield batch;
+    yield await this.#planned(batch);
   }
 
   /**
@@ -177,6 +176,19 @@ export class KeyPlan implements WritePlan {
     return kind === 'created' ? deletesCreated : kind === 'added';
   }
 
+  async #planned(pairs: readonly KeyPair<KeyValue>[]): Promise<PlannedKey[]> {
+    const kinds: KeyKind[] = [];
+    for (const pair of pairs) kinds.push(await this.#kindOf(pair));
+    const older = await this.#storedAmong(
+      pairs.flatMap(({ after }, at) => (after && kinds[at] === 'conflict' ? after : [])),
+    );
+    return pairs.map(({ key, before, after }, at) => {
+      const kind = after && older.has(after) ? 'changed' : (kinds[at] as KeyKind);
+      return { kind, key, stored: before, current: after, isWritten: this.#isWritten(kind) };
+    });
+  }
+
+  /** Does not tell `changed` from `conflict`, which takes the source's history. */
   async #kindOf(pair: KeyPair<KeyValue>): Promise<KeyKind> {
     if (pair.kind === 'equal') return 'unchanged';
     if (pair.kind !== 'changed') return pair.kind === 'removed' ? 'added' : 'created';
@@ -184,8 +196,7 @@ export class KeyPlan implements WritePlan {
     // With `--without-leases`, a key whose lease has ended is written without a lease. If the
     // cluster has it in that form already, as after an earlier run, nothing is left to do.
     const isDropped = this.dropsLostLeases && differsIn === 'lease' && after.lease === 0n;
-    if (isDropped && !(await this.#leaseExists(before.lease))) return 'unchanged';
-    return (await this.#wasStored(after)) ? 'changed' : 'conflict';
+    return isDropped && !(await this.#leaseExists(before.lease)) ? 'unchanged' : 'conflict';
   }
 
   async #leaseExists(lease: bigint): Promise<boolean> {
@@ -196,15 +207,27 @@ export class KeyPlan implements WritePlan {
   }
 
   /**
-   * Whether the cluster's key is an earlier version in the source's history. Comparing revisions is
-   * not enough, because a restored cluster reuses their numbers.
+   * Returns those of the cluster's keys that are earlier versions in the source's history. Comparing
+   * revisions is not enough, because a restored cluster reuses their numbers.
    */
-  async #wasStored(current: KeyValue): Promise<boolean> {
+  async #storedAmong(keyValues: readonly KeyValue[]): Promise<Set<KeyValue>> {
     const { source, revision } = this.#options.from;
-    const { key, modRevision } = current;
-    if (modRevision > revision) return false;
+    const stored = new Set<KeyValue>();
+    const candidates = keyValues.filter(({ modRevision }) => modRevision <= revision);
+    if (candidates.length === 0) return stored;
     this.#compacted ??= (await source.revisions()).compacted;
-    const past = await keyAt(source, key, Math.max(modRevision, this.#compacted));
-    return past?.modRevision === modRevision && !differenceOf(past, current, 'lease');
+    const oldest = this.#compacted;
+    const lookups = candidates.map((current) => ({
+      key: current.key,
+      revision: Math.max(current.modRevision, oldest),
+      current,
+    }));
+    for await (const found of keysAt(source, lookups)) {
+      for (const [{ current }, past] of found) {
+        if (past?.modRevision === current.modRevision && !differenceOf(past, current, 'lease'))
+          stored.add(current);
+      }
+    }
+    return stored;
   }
 }

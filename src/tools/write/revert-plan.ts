@@ -1,4 +1,5 @@
 import { keyBytes, keyText } from '../../base/bytes.js';
+import { mapInParallel } from '../../base/chunks.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
 import { addTo } from '../../base/maps.js';
 import type { Shortfall } from '../../base/shortfall.js';
@@ -25,7 +26,13 @@ import {
 } from '../kubernetes/objects/stored-object.js';
 import { extendTo, isJoined, partsIn } from '../sources/abilities.js';
 import { lossesIn, requireStates, spanText } from '../sources/gaps.js';
-import { type KeySource, keyAt, type SourceRevisions } from '../sources/source.js';
+import {
+  type KeyLookup,
+  type KeySource,
+  keyAt,
+  keysAt,
+  type SourceRevisions,
+} from '../sources/source.js';
 import { type JudgeOptions, KeyJudge, type KeySides } from './judge-key.js';
 import {
   type ChosenChanges,
@@ -46,6 +53,8 @@ import {
 
 /** Number of keys whose values are held at the same time. */
 const BATCH_KEYS = 64;
+/** Number of keys that are judged at the same time. One that has changed again takes further reads. */
+const CONCURRENT_JUDGEMENTS = 8;
 /** If this many keys are wanted at the same revision, they are first read as one range. */
 const MIN_RANGE_KEYS = 8;
 const UNVALIDATED = 'no API server has validated the merged object; --kubeconfig does that';
@@ -209,15 +218,16 @@ class Comparison {
           some.map(([key]) => [key, this.revision]),
         ),
       ]);
-      const steps: RevertStep[] = [];
+      const compared: [KeySides, TouchedKey][] = [];
       for (const [key, touched] of some) {
         const earlier = await this.#beforeDeletionBegan(wanted.get(key), touched);
         const sides = { key: keyBytes(key), wanted: earlier, current: current.get(key) };
         if (!ofObjects) await this.#requirePlain(sides.wanted ?? sides.current);
-        const step = { ...sides, ...(await this.#judge.judge(sides, touched)) };
-        steps.push(await this.#withLastStatus(step, touched));
+        compared.push([sides, touched]);
       }
-      yield steps;
+      yield await mapInParallel(compared, CONCURRENT_JUDGEMENTS, async ([sides, touched]) =>
+        this.#withLastStatus({ ...sides, ...(await this.#judge.judge(sides, touched)) }, touched),
+      );
     }
   }
 
@@ -433,19 +443,22 @@ async function readKeys(
   const byRevision = new Map<number, string[]>();
   for (const [key, revision] of wanted) addTo(byRevision, revision, key);
   const found = new Map<string, KeyValue | undefined>();
-  await Promise.all(
-    [...byRevision].map(async ([revision, keys]) => {
-      const unread = await readAsRange(source, keys, revision, found);
-      const values = await Promise.all(unread.map((key) => keyAt(source, keyBytes(key), revision)));
-      for (const [index, key] of unread.entries()) found.set(key, values[index]);
+  const unread = await Promise.all(
+    [...byRevision].map(async ([revision, keys]): Promise<KeyLookup[]> => {
+      const rest = await readAsRange(source, keys, revision, found);
+      return rest.map((key) => ({ key: keyBytes(key), revision }));
     }),
   );
+  // A batch of lookups ends where the next revision is kept in another place.
+  const lookups = unread.flat().sort((a, b) => a.revision - b.revision);
+  for await (const some of keysAt(source, lookups))
+    for (const [{ key }, keyValue] of some) found.set(keyText(key), keyValue);
   return found;
 }
 
 /**
  * Adds sorted keys to `found` with one request for the range from the first to the last, where that
- * pays. Returns the keys that still have to be read one by one.
+ * pays. Returns the keys that still have to be looked up.
  */
 async function readAsRange(
   source: KeySource,

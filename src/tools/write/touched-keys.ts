@@ -24,7 +24,7 @@ import { type KeyChange, keyHistory } from '../sources/key-history.js';
 import { findRegistryPrefix, selectChanges } from '../sources/selected-objects.js';
 import {
   type KeySource,
-  keyAt,
+  keysAt,
   prefixRange,
   type RevisionSpan,
   type SourceChange,
@@ -55,8 +55,6 @@ const MAX_LATER_REVISIONS = 10_000;
  * deletions share one even if revisions that were not read lie between them. See `#stateAt`.
  */
 const MAX_EXACT_STATES = 50;
-/** Number of keys that are read at the same time. */
-const CONCURRENT_READS = 32;
 
 /** Consecutive revisions. Both ends are included. */
 export interface RevisionRun {
@@ -298,20 +296,20 @@ class Search {
    */
   async *#netChanges(gap: RevisionSpan): AsyncGenerator<KeyChange> {
     const { source, signal } = this.#chosen;
-    const keys = [...this.#keys];
-    for (let at = 0; at < keys.length; at += CONCURRENT_READS) {
+    const atEnd = [...this.#keys.keys()].map((key) => ({ key: keyBytes(key), revision: gap.to }));
+    for await (const found of keysAt(source, atEnd)) {
       signal?.throwIfAborted();
-      const reads = keys.slice(at, at + CONCURRENT_READS).map(async ([text]) => {
-        const key = keyBytes(text);
-        const keyValue = await keyAt(source, key, gap.to);
-        if (keyValue !== undefined && keyValue.modRevision < gap.from) return [];
-        const previous = await keyAt(source, key, gap.from - 1);
-        const change = keyValue
-          ? { isDelete: false, keyValue }
-          : previous && deletionOf(key, gap.to);
-        return change ? [{ ...change, previous, gap }] : [];
-      });
-      yield* (await Promise.all(reads)).flat();
+      const atStart = found
+        .filter(([, keyValue]) => keyValue === undefined || keyValue.modRevision >= gap.from)
+        .map(([{ key }, keyValue]) => ({ key, revision: gap.from - 1, keyValue }));
+      for await (const earlier of keysAt(source, atStart)) {
+        for (const [{ key, keyValue }, previous] of earlier) {
+          const change = keyValue
+            ? { isDelete: false, keyValue }
+            : previous && deletionOf(key, gap.to);
+          if (change) yield { ...change, previous, gap };
+        }
+      }
     }
   }
 

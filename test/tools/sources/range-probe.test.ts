@@ -3,12 +3,13 @@ import { keyBytes, keyText } from '../../../src/base/bytes.js';
 import { prefixEnd } from '../../../src/base/key-range.js';
 import { boundsOf } from '../../../src/base/range-bounds.js';
 import { firstIndex } from '../../../src/base/sorted-keys.js';
+import { etcdError } from '../../../src/protocol/proto/errors.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { ALL_OBJECTS } from '../../../src/tools/decoding/object-selector.js';
 import type { CountingSource } from '../../../src/tools/sources/abilities.js';
-import { probeOf } from '../../../src/tools/sources/range-probe.js';
+import { RangeProbe } from '../../../src/tools/sources/range-probe.js';
 import { findRegistryPrefix, selectKeys } from '../../../src/tools/sources/selected-objects.js';
-import { type PageRequest, prefixRange } from '../../../src/tools/sources/source.js';
+import { keyPages, type PageRequest, prefixRange } from '../../../src/tools/sources/source.js';
 import { seededRandom } from '../../support/seeded-random.js';
 
 const KEYS = 60_000;
@@ -60,15 +61,25 @@ describe.each([
     expect(cost.requests).toBeLessThan(800);
   });
 
+  it('a listing ends with its range, also if that is no prefix', async () => {
+    const { source, keys } = clusterOf(make());
+    const [from, to] = [1234, keys.length - 4321];
+    const range = { key: keyBytes(keys[from] ?? ''), rangeEnd: keyBytes(keys[to] ?? '') };
+    const listed: string[] = [];
+    for await (const { keyValues } of keyPages(new RangeProbe(source, range), { range }))
+      listed.push(...keyValues.map(({ key }) => keyText(key)));
+    expect(listed).toEqual(keys.slice(from, to));
+  });
+
   it('a probe returns the keys that follow, wherever it goes on', async () => {
     const { source, keys } = clusterOf(make());
     const random = seededRandom(2);
     const prefix = keyBytes(keys[0]?.replace(/[^/]*$/, '').slice(0, 5) ?? '');
-    const probe = await probeOf(source, undefined, prefix);
     const whole = prefixRange(prefix);
+    const probe = new RangeProbe(source, whole);
     for (let range = whole; ; ) {
       const limit = 1 + random.integer(300);
-      const { keyValues, rest } = await probe({ range, limit });
+      const { keyValues, rest } = await probe.page({ range, limit });
       const from = firstIndex(keys, (key) => key >= keyText(range.key));
       expect(keyValues.map(({ key }) => keyText(key))).toEqual(keys.slice(from, from + limit));
       const last = keyValues.at(-1)?.key;
@@ -95,9 +106,21 @@ it('the directories of a registry are found without a visit of the later ones fo
 
 it('a small range takes one request for each page', async () => {
   const { source, cost } = clusterOf(names((id) => `/app/${id}`, HEX).slice(0, 1000));
-  const prefix = keyBytes('/app/');
-  const probe = await probeOf(source, undefined, prefix);
-  const { rest } = await probe({ range: prefixRange(prefix), limit: 600 });
-  await probe({ range: rest ?? prefixRange(prefix), limit: 600 });
+  const range = prefixRange(keyBytes('/app/'));
+  const probe = new RangeProbe(source, range);
+  const { rest } = await probe.page({ range, limit: 600 });
+  await probe.page({ range: rest ?? range, limit: 600 });
   expect(cost.requests).toBe(2);
+});
+
+it('a history that is joined answers if its cluster has just compacted, but hides no other error', async () => {
+  const { source: backup } = clusterOf(['/app/a']);
+  const range = prefixRange(keyBytes('/app/'));
+  const pageAfter = (error: Error) => {
+    const at = async () => ({ countedPage: () => Promise.reject(error) });
+    const joined = { parts: () => [], at, page: backup.page } as unknown as CountingSource;
+    return new RangeProbe(joined, range).page({ range, revision: 1, limit: 1 });
+  };
+  expect((await pageAfter(etcdError('Compacted'))).keyValues).toHaveLength(1);
+  await expect(pageAfter(new Error('cut'))).rejects.toThrow('cut');
 });

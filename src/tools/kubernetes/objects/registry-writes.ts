@@ -5,6 +5,7 @@ import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
 import { parseObjectKey } from '../../decoding/object-key.js';
+import { RangeProbe } from '../../sources/range-probe.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from '../../sources/source.js';
 import type { SourceState } from '../../sources/source-diff.js';
 import { BITMAPS } from './allocation-bitmap.js';
@@ -78,7 +79,8 @@ export class RegistryWrites {
    */
   async takePresent(range: SourceRange, cluster: KeySource): Promise<void> {
     const { source, revision } = this.#settings.past;
-    for await (const { keyValues } of keyPages(source, { range, revision })) {
+    const probe = new RangeProbe(source, range);
+    for await (const { keyValues } of keyPages(probe, { range, revision })) {
       for (const [registry, objects] of await this.#objectsWithNeeds(keyValues)) {
         await this.#takeIfPresent(objects, registry, cluster);
       }

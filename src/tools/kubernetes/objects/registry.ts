@@ -1,15 +1,19 @@
+import { keyText } from '../../../base/bytes.js';
+import { mapInParallel } from '../../../base/chunks.js';
 import { ToolError } from '../../../base/tool-error.js';
+import { hashOf } from '../../../base/value-hash.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { DEFINITIONS_DIRECTORY, definedResource } from '../../decoding/definitions.js';
-import { parseObjectKey } from '../../decoding/object-key.js';
+import { type ObjectKey, parseObjectKey } from '../../decoding/object-key.js';
 import type { Selection } from '../../decoding/object-selector.js';
 import { BUILT_IN_RESOURCES, pluralOf, type Resource } from '../../decoding/resources.js';
 import { extendTo } from '../../sources/abilities.js';
 import { GapError } from '../../sources/gaps.js';
+import { RangeProbe } from '../../sources/range-probe.js';
 import { selectedObjects, selectKeys } from '../../sources/selected-objects.js';
-import { type KeySource, keyAt, keyPages, prefixRange } from '../../sources/source.js';
+import { type KeySource, keyAt, keyPages, keysAt, prefixRange } from '../../sources/source.js';
 import { withoutDeletion } from './object-update.js';
 import {
   isSameObject,
@@ -22,6 +26,8 @@ import {
 
 /** Number of keys that are read at the same time. */
 const CONCURRENT_READS = 32;
+/** Maximum number of values whose facts are remembered. Each takes about 1 kB. */
+const MAX_KNOWN_VALUES = 100_000;
 /** Maximum number of versions of a terminating object that are read on the way back. */
 const MAX_TERMINATING_VERSIONS = 10_000;
 
@@ -38,6 +44,8 @@ export class Registry {
   readonly options: DecodeOptions;
   /** The custom resources by revision and group. */
   readonly #definitions = new Map<string, Promise<Resource[]>>();
+  /** A plan reads an object several times, and decoding takes far longer than hashing. */
+  readonly #facts = new Map<string, Omit<StoredObject, 'keyValue' | 'revision'>>();
 
   constructor(source: KeySource, prefix: string, options: DecodeOptions) {
     this.source = source;
@@ -52,7 +60,18 @@ export class Registry {
   /** Returns undefined if the key is not that of an object. */
   objectOf(keyValue: KeyValue, revision: number): StoredObject | undefined {
     const id = parseObjectKey(keyValue.key.toString(), this.prefix);
-    return id && storedObject(id, keyValue, revision, this.options);
+    return id && this.#objectOf(id, keyValue, revision);
+  }
+
+  #objectOf(id: ObjectKey, keyValue: KeyValue, revision: number): StoredObject {
+    const name = hashOf(keyValue.value) + keyText(keyValue.key);
+    const known = this.#facts.get(name);
+    if (known !== undefined) return { ...known, keyValue, revision };
+    const object = storedObject(id, keyValue, revision, this.options);
+    const { keyValue: _, revision: __, ...facts } = object;
+    // A text that was cut out of a value would keep the whole value in memory.
+    if (this.#facts.size < MAX_KNOWN_VALUES) this.#facts.set(name, structuredClone(facts));
+    return object;
   }
 
   /** @param revision default: the current one */
@@ -63,12 +82,19 @@ export class Registry {
 
   /** Returns the objects that exist, by path. */
   async getAll(paths: readonly string[], revision?: number): Promise<Map<string, StoredObject>> {
-    const found = new Map<string, StoredObject>();
-    for (let at = 0; at < paths.length; at += CONCURRENT_READS) {
-      const reads = paths.slice(at, at + CONCURRENT_READS).map((path) => this.get(path, revision));
-      for (const object of await Promise.all(reads)) if (object) found.set(object.path, object);
-    }
-    return found;
+    const objects =
+      revision === undefined
+        ? await mapInParallel(paths, CONCURRENT_READS, (path) => this.get(path))
+        : await this.#getPast(paths, revision);
+    return new Map(objects.flatMap((object) => (object ? [[object.path, object]] : [])));
+  }
+
+  async #getPast(paths: readonly string[], revision: number): Promise<StoredObject[]> {
+    const objects: StoredObject[] = [];
+    const lookups = paths.map((path) => ({ key: this.keyOf(path), revision }));
+    for await (const found of keysAt(this.source, lookups))
+      objects.push(...found.flatMap(([, one]) => (one && this.objectOf(one, revision)) ?? []));
+    return objects;
   }
 
   /**
@@ -77,7 +103,8 @@ export class Registry {
    */
   async *list(directory: string, at?: number): AsyncGenerator<StoredObject> {
     const range = prefixRange(this.keyOf(`${directory}/`));
-    for await (const { keyValues, revision } of keyPages(this.source, { range, revision: at })) {
+    const probe = new RangeProbe(this.source, range);
+    for await (const { keyValues, revision } of keyPages(probe, { range, revision: at })) {
       yield* keyValues.flatMap((keyValue) => this.objectOf(keyValue, revision) ?? []);
     }
   }
@@ -87,7 +114,7 @@ export class Registry {
     const here = { ...selection, registryPrefix: this.prefix };
     const keys = await selectKeys([state], here, this.options);
     for await (const { keyValue, ...id } of selectedObjects(state, keys)) {
-      yield storedObject(id, keyValue, revision, this.options);
+      yield this.#objectOf(id, keyValue, revision);
     }
   }
 
