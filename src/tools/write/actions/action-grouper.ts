@@ -64,6 +64,9 @@ export interface GroupingOptions extends DescribeOptions {
   readonly source: KeySource;
 }
 
+/** The changes that have been decoded, which costs far more than grouping them. */
+export type Observations = WeakMap<OriginalChange, ObservedChange>;
+
 /** An action that further changes may join. */
 interface Burst {
   readonly action: Action;
@@ -98,6 +101,7 @@ export class ActionGrouper {
   /** The number of old actions that did not fit into memory. */
   droppedCount = 0;
   readonly #options: GroupingOptions;
+  readonly #observations: Observations | undefined;
   readonly #autoscalers: Autoscalers;
   readonly #actions = new Set<Action>();
   /** Is kept between drops, because a new iterator would step over all dropped actions. */
@@ -129,8 +133,10 @@ export class ActionGrouper {
    */
   #clock = 0;
 
-  constructor(options: GroupingOptions) {
+  /** @param observations for a caller that groups the same changes several times */
+  constructor(options: GroupingOptions, observations?: Observations) {
     this.#options = options;
+    this.#observations = observations;
     this.#autoscalers = new Autoscalers(options.source, options.decoding);
   }
 
@@ -162,7 +168,11 @@ export class ActionGrouper {
       // values.
       const byKey = routineOfKey(key);
       if (byKey === undefined) {
-        this.#seeObserved(await observe(change, this.#options, this.#autoscalers));
+        const observed =
+          this.#observations?.get(change) ??
+          (await observe(change, this.#options, this.#autoscalers));
+        this.#observations?.set(change, observed);
+        this.#seeObserved(observed);
         continue;
       }
       this.#fold(byKey);

@@ -9,7 +9,12 @@ import {
 } from '../../sources/source.js';
 import { narrowed } from '../../sources/time/chronology.js';
 import { type Action, firstRevisionOf, lastRevisionOf } from './action.js';
-import { ActionGrouper, type GroupingOptions, PAUSE_MILLIS } from './action-grouper.js';
+import {
+  ActionGrouper,
+  type GroupingOptions,
+  type Observations,
+  PAUSE_MILLIS,
+} from './action-grouper.js';
 import { type WindowMemory, WindowReader } from './window-reader.js';
 
 /*
@@ -78,10 +83,11 @@ export async function wholeActions(search: ActionSearch): Promise<WholeActions |
   const known = { ...all, current: Math.min(all.current, until) };
   const { places, from } = placesOf(revisions, known);
   const reader = new WindowReader(source, range ?? ALL_KEYS, known, search.memory);
+  const observations: Observations = new WeakMap();
   let actions: Action[] = [];
   try {
     for (;;) {
-      const reading = new Reading(search, reader);
+      const reading = new Reading(search, reader, observations);
       const windows = joined(places.map((place) => windowOf(place, known)));
       for (const window of windows) {
         if (!(await reading.read(window))) return { actions, from: (places.at(-1)?.to ?? 0) + 1 };
@@ -179,8 +185,8 @@ class Reading {
   readonly #search: ActionSearch;
   readonly #reader: WindowReader;
 
-  constructor(search: ActionSearch, reader: WindowReader) {
-    this.grouper = new ActionGrouper(search);
+  constructor(search: ActionSearch, reader: WindowReader, observations: Observations) {
+    this.grouper = new ActionGrouper(search, observations);
     this.#search = search;
     this.#reader = reader;
   }
