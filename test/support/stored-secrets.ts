@@ -3,7 +3,7 @@
 import { BinaryWriter } from '../../src/protocol/proto/wire/writer.js';
 
 /** Encodes a message whose fields are all length-delimited. */
-function message(...fields: readonly (readonly [number, string | Buffer])[]): Buffer {
+export function message(...fields: readonly (readonly [number, string | Buffer])[]): Buffer {
   const writer = new BinaryWriter();
   for (const [number, bytes] of fields) writer.uint32((number << 3) | 2).bytes(Buffer.from(bytes));
   return Buffer.from(writer.finish());

@@ -9,7 +9,8 @@ import type {
   DeleteRangeResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
-import { keyPages, type SourceRange } from '../../tools/sources/source.js';
+import { LastingState } from '../../tools/sources/lasting-state.js';
+import type { SourceRange } from '../../tools/sources/source.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
 import { encodeRecord } from '../output/key-records.js';
@@ -68,10 +69,9 @@ async function save(
   source: ClusterSource,
   { key, rangeEnd }: SourceRange,
 ): Promise<number> {
-  let read = 0;
-  for await (const { keyValues, revision } of keyPages(source, { range: { key, rangeEnd } })) {
+  // A loss does no harm: a key that has changed fails the comparison, and a deleted one needs no copy.
+  const state = new LastingState(source, { range: { key, rangeEnd } });
+  for await (const { keyValues } of state.pages())
     await file.write(keyValues.map((each) => Buffer.from(`${encodeRecord(each)}\n`)));
-    read = revision;
-  }
-  return read;
+  return state.revision;
 }

@@ -16,7 +16,7 @@ import { untypedMessage } from './untyped-message.js';
 import { Damage, lastBytes, readFields } from './wire-fields.js';
 
 /** The first bytes of a value that is stored as protobuf. */
-const PROTOBUF_MAGIC = Buffer.from('k8s\0');
+export const PROTOBUF_MAGIC: Buffer = Buffer.from('k8s\0');
 const OPENING_BRACE = 0x7b;
 /**
  * The bytes with which an object can begin. Testing them rules out most other values cheaply.

@@ -7,7 +7,7 @@ import { Damage, readFields } from './wire-fields.js';
  * `decryption-keys.ts`, which is loaded only if the user supplies keys.
  */
 
-const ENCRYPTION_MAGIC = Buffer.from('k8s:enc:');
+export const ENCRYPTION_MAGIC: Buffer = Buffer.from('k8s:enc:');
 /** Matches the prefix of an encrypted value: `k8s:enc:PROVIDER:VERSION:KEY:`. */
 const ENCRYPTED = /^k8s:enc:([^:]*):([^:]*):([^:]*)/;
 /** Maximum length of the prefix of an encrypted value. */

@@ -35,6 +35,7 @@ interface Schema {
 }
 
 let schema: Schema | undefined;
+let names: string | undefined;
 const parsed = new Map<string, readonly Field[]>();
 
 /** Returns the type of a kind, or undefined if it is not built in. */
@@ -52,6 +53,12 @@ export function fieldsOf(type: string): readonly Field[] {
     parsed.set(type, fields);
   }
   return fields;
+}
+
+/** Returns the names of the fields of all types, with spaces between them. */
+export function fieldNames(): string {
+  names ??= [...new Set(SCHEMA.match(/ [^ #\n]+(?=#)/g))].join('');
+  return names;
 }
 
 /**

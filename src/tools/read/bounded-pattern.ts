@@ -24,7 +24,7 @@ export interface PatternOptions {
  * @throws ToolError
  */
 export function compilePattern({ pattern, isLiteral, ignoresCase }: PatternOptions): RegExp {
-  const source = isLiteral ? pattern.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&') : pattern;
+  const source = isLiteral ? escapedText(pattern) : pattern;
   const modes = ignoresCase ? 'gmi' : 'gm';
   const invalid = (message: string, hint: string) =>
     new ToolError('invalid-argument', shownText(message), { hint });
@@ -39,6 +39,11 @@ export function compilePattern({ pattern, isLiteral, ignoresCase }: PatternOptio
   } catch (error) {
     throw invalid(errorMessage(error), 'with --fixed-strings the pattern is plain text');
   }
+}
+
+/** Returns the pattern that matches a plain text. */
+export function escapedText(text: string): string {
+  return text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 }
 
 const CALL = new Script('work()');

@@ -17,9 +17,11 @@ import {
 } from '../decoding/decode-value.js';
 import { shownContent } from '../decoding/secret-value.js';
 import { reachBack } from '../sources/gaps.js';
+import { LastingState } from '../sources/lasting-state.js';
 import { narrowPages } from '../sources/narrow-pages.js';
-import { ALL_KEYS, type KeySource, type SourceRange } from '../sources/source.js';
+import { ALL_KEYS, type BytesFilter, type KeySource, type SourceRange } from '../sources/source.js';
 import { compilePattern, matchAll, type PatternOptions } from './bounded-pattern.js';
+import { searchFilter } from './search-filter.js';
 
 const MAX_LINES = 20;
 /** A longer line is cut to this many characters around the match. */
@@ -35,6 +37,10 @@ export interface SearchOptions extends PatternOptions, OperationOptions {
   readonly range?: SourceRange | undefined;
   /** Default: the current revision. */
   readonly revision?: number | undefined;
+  /** Whether the user has asked for the present keys. Default: whether there is no `revision`. */
+  readonly isPresent?: boolean | undefined;
+  /** Is told if a compaction has kept some keys from being searched as they were at the revision. */
+  readonly onLoss?: ((text: string) => void) | undefined;
   /**
    * If set, searches not only the current values, but every version that the source still has and
    * that was written between the revision `from` and `revision`.
@@ -95,8 +101,16 @@ export async function* searchKeys(
   source: KeySource,
   options: SearchOptions,
 ): AsyncGenerator<SearchMatch[]> {
-  const { within = 'both', isWanted, signal, onProgress } = options;
+  const { within = 'both', isWanted, skipsSecrets = false, signal, onProgress } = options;
   const pattern = compilePattern(options);
+  const filter =
+    within === 'keys'
+      ? undefined
+      : searchFilter(pattern, { searchesKeys: within === 'both', keepsSecrets: skipsSecrets });
+  // `isWanted` must see every key, because it notes whether anything is selected.
+  const batches = versionsOf(source, options, isWanted ? undefined : filter);
+  const isCandidate = (each: KeyValue): boolean =>
+    (isWanted?.(each) ?? true) && (filter?.(each.key, each.value) ?? true);
   const progress = { step: 'searching', done: 0, total: 0, isLast: false };
   const matchOf = ([keyValue, text]: readonly [KeyValue, ValueText | undefined]):
     | SearchMatch
@@ -110,11 +124,11 @@ export async function* searchKeys(
   };
   signal?.throwIfAborted();
   try {
-    for await (const { keyValues, total } of readAhead(versionsOf(source, options))) {
+    for await (const { keyValues, total } of readAhead(batches)) {
       signal?.throwIfAborted();
-      const texts = (isWanted ? keyValues.filter(isWanted) : keyValues).map(
-        (each) => [each, within === 'keys' ? undefined : textOf(each, options)] as const,
-      );
+      const texts = keyValues
+        .filter(isCandidate)
+        .map((each) => [each, within === 'keys' ? undefined : textOf(each, options)] as const);
       const matches = matchAll(texts, matchOf, ([{ key }]) => shownKey(key));
       Object.assign(progress, { done: progress.done + keyValues.length, total });
       onProgress?.({ ...progress });
@@ -145,30 +159,52 @@ async function* readAhead(batches: AsyncGenerator<Batch>): AsyncGenerator<Batch>
   }
 }
 
-async function* versionsOf(source: KeySource, options: SearchOptions): AsyncGenerator<Batch> {
-  const { range = ALL_KEYS, revision, history, within } = options;
+/** @param filter lets a source leave out the versions that it refuses */
+async function* versionsOf(
+  source: KeySource,
+  options: SearchOptions,
+  filter: BytesFilter | undefined,
+): AsyncGenerator<Batch> {
+  const {
+    range = ALL_KEYS,
+    revision,
+    history,
+    within,
+    isPresent = revision === undefined,
+  } = options;
   const keysOnly = within === 'keys' && options.isWanted === undefined;
-  if (history === undefined) return yield* narrowPages(source, { range, revision, keysOnly });
+  if (history === undefined) {
+    const request = { range, revision, keysOnly, filter, acceptsNewer: isPresent };
+    const state = new LastingState(source, request);
+    yield* state.pages();
+    if (state.loss !== undefined) options.onLoss?.(state.loss);
+    return;
+  }
   await reachBack(source, history.from);
   const { current, compacted } = await source.revisions();
   const [from, to] = [history.from ?? 0, Math.min(revision ?? current, current)];
   if (compacted > 0 && from <= compacted) {
     // A compaction keeps the version that each key had at that revision.
-    for await (const page of narrowPages(source, { range, revision: compacted, keysOnly })) {
+    for await (const page of narrowPages(source, {
+      range,
+      revision: compacted,
+      keysOnly,
+      filter,
+    })) {
       const keyValues = page.keyValues.filter(
         ({ modRevision }) => modRevision >= from && modRevision <= to,
       );
       yield { keyValues, total: 0 };
     }
   }
-  const request = { range, from: Math.max(from, compacted + 1), to, acceptsLoss: true };
+  const request = { range, from: Math.max(from, compacted + 1), to, acceptsLoss: true, filter };
   for await (const changes of source.changes(request)) {
     const keyValues = changes.flatMap(({ isDelete, keyValue }) => (isDelete ? [] : keyValue));
     yield { keyValues, total: 0 };
   }
 }
 
-/** Returns the text in which a value is searched. */
+/** Returns the text in which a value is searched. `search-filter.ts` relies on how it is made. */
 function textOf(keyValue: KeyValue, options: SearchOptions): ValueText | undefined {
   const { key, value } = keyValue;
   const { decoding = {}, skipsSecrets, onUnsearched } = options;

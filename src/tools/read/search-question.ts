@@ -34,8 +34,14 @@ import {
 } from './search-keys.js';
 import { TimeDoubts } from './time-doubts.js';
 
+const SNAPSHOT_HINT =
+  'search again, or search a snapshot: "etcdkit snapshot save FILE", and then --from FILE';
+
 interface SearchQuestionOptions
-  extends Omit<SearchOptions, 'revision' | 'history' | 'isWanted' | 'onUnsearched'>,
+  extends Omit<
+      SearchOptions,
+      'revision' | 'isPresent' | 'history' | 'isWanted' | 'onUnsearched' | 'onLoss'
+    >,
     Pick<TimeOptions, 'onNotice'> {
   readonly range: SourceRange;
   readonly selection?: Selection | undefined;
@@ -77,7 +83,10 @@ export function searchQuestion(
         if (value.keyValue.modRevision >= from) unsearched.add(value);
       };
       const history = searchesHistory ? { from } : undefined;
-      const whole = { ...options, revision, history, onUnsearched };
+      const onLoss = (text: string): void =>
+        report({ kind: 'lost-changes', text, hint: SNAPSHOT_HINT });
+      const isPresent = revision === undefined;
+      const whole = { ...options, revision, isPresent, history, onUnsearched, onLoss };
       let matches = 0;
       const selected = selection && (await searchesOf(source, selection, whole));
       for (const each of selected?.searches ?? [whole]) {

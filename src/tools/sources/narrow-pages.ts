@@ -2,6 +2,7 @@ import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { sharedPrefixLength } from '../../base/key-coverage.js';
 import { FROM_KEY } from '../../base/key-range.js';
 import { boundsOf, type RangeBounds } from '../../base/range-bounds.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
 import { type CountingSource, isCounting, isJoined } from './abilities.js';
 import {
   type KeyPage,
@@ -46,6 +47,11 @@ export interface NarrowRequest extends Omit<PageRequest, 'limit'> {
    * @param total the number of keys in the whole range
    */
   readonly skip?: ((page: KeyPage, total: number) => KeyText | undefined) | undefined;
+  /**
+   * Is asked if a cluster has compacted the revision. If it returns true, each further page is read at
+   * the newest revision. Only `lasting-state.ts` sets it, which knows what such pages prove.
+   */
+  readonly outlastsCompaction?: (() => boolean) | undefined;
 }
 
 export interface NarrowPage extends Omit<KeyPage, 'rest'> {
@@ -53,6 +59,8 @@ export interface NarrowPage extends Omit<KeyPage, 'rest'> {
   readonly skipped: number;
   /** Number of keys in the whole range; 0 if it is not known. */
   readonly total: number;
+  /** Whether the page is of a later revision, see {@link NarrowRequest.outlastsCompaction}. */
+  readonly isLater?: boolean | undefined;
 }
 
 /** Yields all keys of a range at one revision, in order. Pages may be empty. */
@@ -68,15 +76,14 @@ export async function* narrowPages(
   for await (const page of keyPages(whole, request)) yield { ...page, skipped: 0, total: 0 };
 }
 
-/**
- * One listing of a cluster. All its requests read the same revision, and share the size of a page.
- */
+/** One listing of a cluster. Its requests share the revision and the size of a page. */
 class Walk {
   readonly #source: CountingSource;
   readonly #request: NarrowRequest;
   #revision: number | undefined;
   #total: number | undefined;
   #limit = FIRST_PAGE_KEYS;
+  #isLater = false;
 
   constructor(source: CountingSource, request: NarrowRequest) {
     this.#source = source;
@@ -86,24 +93,23 @@ class Walk {
 
   /** Yields the pages within the bounds, and then returns the number of keys within them. */
   async *read(bounds: RangeBounds): AsyncGenerator<NarrowPage, number> {
-    const { keysOnly, skip } = this.#request;
+    const { skip } = this.#request;
     const { end } = bounds;
     /** The length of the prefix that both bounds, and so all keys between them, have in common. */
     const level = sharedPrefixLength(bounds.start, end ?? '');
     let [{ start }, count] = [bounds, 0];
     for (;;) {
-      const request = { keysOnly, revision: this.#revision, limit: this.#limit };
-      const page = await this.#source.countedPage({ ...request, range: rangeOf(start, end) });
+      const page = await this.#page(rangeOf(start, end));
       const { revision, keyValues } = page;
       this.#revision = revision;
       this.#total ??= page.count;
       count ||= page.count;
-      const total = this.#total;
+      const [total, isLater] = [this.#total, this.#isLater];
       const [first, last] = [keyValues[0], keyValues.at(-1)].map((at) => at && keyText(at.key));
       let left = page.count - keyValues.length;
       if (first === undefined || last === undefined || left <= 0) {
         this.#resize(page);
-        yield { revision, keyValues, skipped: 0, total };
+        yield { revision, keyValues, skipped: 0, total, isLater };
         return count;
       }
       start = `${last}\0`;
@@ -116,7 +122,7 @@ class Walk {
         start = endOf(directory) ?? start;
         left -= skipped;
       }
-      yield { revision, keyValues, skipped, total };
+      yield { revision, keyValues, skipped, total, isLater };
       if (left <= 0) return count;
       // `cut` is a prefix of the page's last key: one byte more than all keys of the page share, or
       // the skipped directory. If many keys are left, the remaining ones with that prefix are read
@@ -129,6 +135,19 @@ class Walk {
       yield* this.#readAfter(cut, end, level, left);
       return count;
     }
+  }
+
+  async #page(range: SourceRange): ReturnType<CountingSource['countedPage']> {
+    const { keysOnly, outlastsCompaction } = this.#request;
+    const request = { range, keysOnly, limit: this.#limit };
+    try {
+      if (!this.#isLater)
+        return await this.#source.countedPage({ ...request, revision: this.#revision });
+    } catch (error) {
+      if (!isEtcdError(error, 'Compacted') || !outlastsCompaction?.()) throw error;
+      this.#isLater = true;
+    }
+    return this.#source.countedPage(request);
   }
 
   /**
@@ -149,7 +168,8 @@ class Walk {
       const stem = path.slice(0, at);
       for (let byte = path.charCodeAt(at) + 1, step = 1; byte < BYTE_VALUES; ) {
         const start = stem + String.fromCharCode(byte);
-        if (left <= 0 || !isBefore(start, limit)) return;
+        // Counts of different revisions do not add up, so they cannot show that no key is left.
+        if ((left <= 0 && !this.#isLater) || !isBefore(start, limit)) return;
         byte += step;
         const end = byte < BYTE_VALUES ? stem + String.fromCharCode(byte) : endOf(stem);
         const found = yield* this.read({ start, end: isBefore(end, limit) ? end : limit });

@@ -11,7 +11,7 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { decodeValue } from '../decoding/decode-value.js';
 import { valueAt } from '../decoding/object-fields.js';
 import { requireSound } from '../sources/completeness.js';
-import { narrowPages } from '../sources/narrow-pages.js';
+import { LastingState } from '../sources/lasting-state.js';
 import { type KeySource, prefixRange } from '../sources/source.js';
 import type { ApplyOptions, PlanBatch, WritePlan, Writer } from './apply-plan.js';
 import type { KeyOutcome, PlannedWrite } from './write-report.js';
@@ -91,7 +91,7 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
   const { from, to, source, origin, lostLeases } = options;
   const isOverlapping = overlaps(options);
   if (isOverlapping && (!source || options.sharesEndpoint)) throw overlapError(options);
-  const pairs = await pairsNow(options);
+  const pairs = pairsNow(options);
   await requireCopyable(pairs(), options);
   // Different endpoints may still belong to one cluster. The test for that writes, so it comes last,
   // and only for a rename that is not a dry run, because nothing else deletes keys.
@@ -110,7 +110,7 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
       if (kind !== 'equal' && !writer.report.isDryRun) return { key, result: 'kept' };
       return { key, content: undefined, notAfter: modRevision, isChecked: true };
     };
-    await writer.keys(batchesOf((await pairsNow(options))(), removalOf), REMOVAL_REASONS);
+    await writer.keys(batchesOf(pairsNow(options)(), removalOf), REMOVAL_REASONS);
   };
   if (source) await requireSound(source);
   return {
@@ -227,21 +227,23 @@ async function* batchesOf(
 
 /**
  * Returns a function that pairs each original (`before`) with the key that has its new name
- * (`after`). The `key` of a pair is the part after the prefix. The revisions of both sides are
- * fixed here, so every call of the function yields the same pairs.
+ * (`after`). The `key` of a pair is the part after the prefix. The first call of the function
+ * fixes the revisions of both sides, so every call yields the same pairs, or throws.
  */
-async function pairsNow(options: CopyOptions): Promise<() => AsyncIterable<KeyPair<KeyValue>>> {
+function pairsNow(options: CopyOptions): () => AsyncIterable<KeyPair<KeyValue>> {
   const { cluster, source, from, to, isPrefix, lostLeases } = options;
-  const current = await currentRevision(cluster, to);
-  const past = source ? (options.revision ?? (await currentRevision(source, from))) : current;
-  async function* below(side: KeySource, key: Buffer, revision: number): AsyncGenerator<KeyValue> {
+  const below = (side: KeySource, key: Buffer, revision?: number) => {
     const range = isPrefix ? prefixRange(key) : { key, rangeEnd: EMPTY_BYTES };
-    for await (const { keyValues } of narrowPages(side, { range, revision })) {
-      for (const each of keyValues) yield { ...each, key: each.key.subarray(key.length) };
-    }
-  }
+    const state = new LastingState(side, { range, revision });
+    return async function* (): AsyncGenerator<KeyValue> {
+      for await (const each of state.exactKeys())
+        yield { ...each, key: each.key.subarray(key.length) };
+    };
+  };
+  const originals = source ? below(source, from, options.revision) : below(cluster, from);
+  const copies = below(cluster, to);
   return async function* () {
-    const sides = [below(source ?? cluster, from, past), below(cluster, to, current)] as const;
+    const sides = [originals(), copies()] as const;
     for await (const pair of joinKeys(...sides, 'lease')) {
       // With `--without-leases`, a copy that differs only by having no lease counts as equal to its
       // original.
@@ -249,11 +251,6 @@ async function pairsNow(options: CopyOptions): Promise<() => AsyncIterable<KeyPa
       yield lacksLease && source && lostLeases === 'drop' ? { ...pair, kind: 'equal' } : pair;
     }
   };
-}
-
-async function currentRevision(source: KeySource, key: Buffer): Promise<number> {
-  const range = { key, rangeEnd: EMPTY_BYTES };
-  return (await source.page({ range, limit: 1, keysOnly: true })).revision;
 }
 
 function refuseObject(key: Buffer, value: Buffer): void {

@@ -1,0 +1,94 @@
+import { CBOR_MAGIC } from '../decoding/cbor-value.js';
+import { isSecretKey, PROTOBUF_MAGIC } from '../decoding/decode-value.js';
+import { ENCRYPTION_MAGIC } from '../decoding/encrypted-value.js';
+import { fieldNames } from '../decoding/schema.js';
+import type { BytesFilter } from '../sources/source.js';
+import { escapedText } from './bounded-pattern.js';
+import { requiredLiterals } from './pattern-literals.js';
+
+/*
+ * Rules out keys and values by their stored bytes, because decoding takes most of a search's time. It
+ * lets pass whatever `search-keys.ts` might match or count as not searched.
+ *
+ * A key or a plain value must contain the pattern's literals. A Kubernetes object is searched as lines
+ * such as `spec.ports[0].name: web`, which are not stored. But a *word*, a part of a literal without the
+ * punctuation of these lines, lies within one name or value. That is copied from the bytes, unless the
+ * decoder makes it up: a number, a name from the schema, base64, or what an escape stands for.
+ */
+
+/** The punctuation of the lines, and the characters that JSON always escapes. */
+const BETWEEN_WORDS = /[.:[\]{} "\\]/;
+/** May be a part of a number, a time or a duration. */
+const NUMERIC = /^[-+\deTZhmns]*$/i;
+const KEYWORDS = 'true false null';
+/** Captures all but the last character, whose bits may include the padding. */
+const BASE64_WORD = /^(?:([a-z\d+/]*)[a-z\d+/])?=*$/i;
+/** An escape that stands for a character of a word, or a sign of fields that are stored in base64. */
+const OPAQUE_JSON = /\\u00[2-7]|\\\/|Secret|binaryData/;
+/** Protobuf can hold JSON: in a field, or as the whole object. */
+const OPAQUE_PROTOBUF = /\\u00[2-7]|\\\/|application\/json/;
+const [PROTOBUF, CBOR, ENCRYPTED] = [PROTOBUF_MAGIC, CBOR_MAGIC, ENCRYPTION_MAGIC].map((magic) =>
+  magic.toString('latin1'),
+) as [string, string, string];
+
+/** Tests bytes, of which `text` has one character for each. */
+type Test = (text: string, bytes: Buffer) => boolean;
+
+export interface FilterOptions {
+  readonly searchesKeys: boolean;
+  /** Whether every Secret must pass, so that it can be counted. */
+  readonly keepsSecrets: boolean;
+}
+
+/** Returns undefined if nothing can be ruled out for a pattern. */
+export function searchFilter(
+  pattern: RegExp,
+  { searchesKeys, keepsSecrets }: FilterOptions,
+): BytesFilter | undefined {
+  const alternatives = requiredLiterals(pattern);
+  if (alternatives.some(({ length }) => length === 0)) return undefined;
+  const finder = (literal: string): RegExp =>
+    new RegExp(escapedText(literal), pattern.ignoreCase ? 'i' : '');
+  const contains = (literal: string): Test => {
+    const expression = finder(literal);
+    return (text) => expression.test(text);
+  };
+  const containsOrEncodes = (word: string): Test => {
+    const [isInText, base64] = [contains(word), BASE64_WORD.exec(word)];
+    if (base64 === null) return isInText;
+    const expression = finder(base64[1] ?? '');
+    // A field may begin at any byte, and base64 encodes three at a time.
+    return (text, bytes) =>
+      isInText(text, bytes) ||
+      [0, 1, 2].some((at) => expression.test(bytes.toString('base64', at)));
+  };
+  const wordsOutside = (madeUp: string): string[][] =>
+    alternatives.map((literals) =>
+      literals
+        .flatMap((literal) => literal.split(BETWEEN_WORDS))
+        .filter((word) => !NUMERIC.test(word) && !finder(word).test(madeUp)),
+    );
+  const inPlain = anyOf(alternatives, contains);
+  const inJson = anyOf(wordsOutside(KEYWORDS), contains);
+  let inProtobuf: Test | undefined;
+  return (key, value) => {
+    if (searchesKeys && inPlain(key.toString('latin1'), key)) return true;
+    const text = value.toString('latin1');
+    if (keepsSecrets && (isSecretKey(key) || text.includes('Secret'))) return true;
+    if (text.startsWith('{')) return inJson(text, value) || OPAQUE_JSON.test(text);
+    if (!text.startsWith(PROTOBUF))
+      return text.startsWith(ENCRYPTED) || text.startsWith(CBOR) || inPlain(text, value);
+    inProtobuf ??= anyOf(
+      wordsOutside(`${KEYWORDS} kind apiVersion ${fieldNames()}`),
+      containsOrEncodes,
+    );
+    return inProtobuf(text, value) || OPAQUE_PROTOBUF.test(text);
+  };
+}
+
+/** Returns a test that passes if those of all texts of one alternative do. */
+function anyOf(alternatives: readonly string[][], testOf: (text: string) => Test): Test {
+  // The longest text is the likeliest to be missing.
+  const tests = alternatives.map((all) => all.toSorted((a, b) => b.length - a.length).map(testOf));
+  return (text, bytes) => tests.some((all) => all.every((test) => test(text, bytes)));
+}
