@@ -12,13 +12,13 @@ type ReadAt = (revision: number) => Promise<KeyValue | undefined>;
 interface Sighting {
   readonly keyValue: KeyValue | undefined;
   readonly first: number;
-  last: number;
+  readonly last: number;
 }
 
 /** The revisions between two neighbouring sightings. */
 export interface Stretch {
-  readonly before: Readonly<Sighting>;
-  readonly after: Readonly<Sighting>;
+  readonly before: Sighting;
+  readonly after: Sighting;
 }
 
 /**
@@ -34,9 +34,22 @@ export class KeyVersions {
     this.#readAt = readAt;
   }
 
-  /** Reads the key in a first and a last state. */
-  static async open(readAt: ReadAt, first: number, last: number): Promise<KeyVersions> {
+  /**
+   * Reads the key in a first and a last state.
+   * @param earlier what has been read of the key before. It is used if a restore has not replaced it.
+   */
+  static async open(
+    readAt: ReadAt,
+    first: number,
+    last: number,
+    earlier?: KeyVersions,
+  ): Promise<KeyVersions> {
     const versions = new KeyVersions(readAt);
+    const isWithin = (each: Sighting): boolean => first <= each.last && each.last <= last;
+    const known = earlier ? earlier.#sightings.filter(isWithin) : [];
+    const newest = known.findLast(({ keyValue }) => keyValue !== undefined);
+    if (newest !== undefined && isSameVersion(newest.keyValue, await readAt(newest.last)))
+      versions.#sightings = known.slice(0, known.indexOf(newest) + 1);
     await versions.#readAll([first, last]);
     return versions;
   }
@@ -57,13 +70,18 @@ export class KeyVersions {
     return this.#readAll(stretches.map(revisionToRead));
   }
 
+  /** Takes versions that were read in another way. */
+  add(versions: readonly KeyValue[]): void {
+    const added = versions.map((keyValue) => sightingOf(keyValue, keyValue.modRevision));
+    this.#sightings = merged([...this.#sightings, ...added]);
+  }
+
   async #readAll(revisions: readonly number[]): Promise<void> {
     const sightings = [...this.#sightings];
     for (let at = 0; at < revisions.length; at += CONCURRENT_READS) {
-      const reads = revisions.slice(at, at + CONCURRENT_READS).map(async (last) => {
-        const keyValue = await this.#readAt(last);
-        return { keyValue, first: keyValue?.modRevision ?? last, last };
-      });
+      const reads = revisions
+        .slice(at, at + CONCURRENT_READS)
+        .map(async (last) => sightingOf(await this.#readAt(last), last));
       sightings.push(...(await Promise.all(reads)));
     }
     this.#sightings = merged(sightings);
@@ -85,6 +103,16 @@ export function isOpen(stretch: Stretch): boolean {
   return stretch.after.first > stretch.before.last + 1 && missingVersions(stretch) !== 0;
 }
 
+function sightingOf(keyValue: KeyValue | undefined, last: number): Sighting {
+  return { keyValue, first: keyValue?.modRevision ?? last, last };
+}
+
+function isSameVersion(one: KeyValue | undefined, other: KeyValue | undefined): boolean {
+  return (
+    one !== undefined && one.modRevision === other?.modRevision && one.value.equals(other.value)
+  );
+}
+
 function revisionToRead(stretch: Stretch): number {
   const { before, after } = stretch;
   // A read in the middle may find a known version again. The state before a change never does.
@@ -101,7 +129,7 @@ function merged(sightings: readonly Sighting[]): Sighting[] {
   for (const next of sightings.toSorted((a, b) => a.last - b.last)) {
     const known = result.at(-1);
     if (known !== undefined && known.keyValue?.modRevision === next.keyValue?.modRevision)
-      known.last = next.last;
+      result[result.length - 1] = { ...known, last: next.last };
     else result.push(next);
   }
   return result;

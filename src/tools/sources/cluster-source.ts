@@ -12,6 +12,7 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { PastAccess } from '../past/past-access.js';
 import { PastReader } from '../past/past-reader.js';
 import type { CountingSource, RunningSource } from './abilities.js';
+import type { WitnessMemory } from './lease-renewals.js';
 import {
   ALL_KEYS,
   type ChangesRequest,
@@ -70,6 +71,7 @@ export class ClusterSource implements CountingSource, RunningSource {
   readonly #serializable: boolean;
   readonly #access: PastAccess;
   readonly #past: PastReader;
+  readonly #leases: WitnessMemory = { witnesses: new Map() };
   #lastCompacted = 0;
 
   constructor(options: ClusterSourceOptions) {
@@ -163,7 +165,7 @@ export class ClusterSource implements CountingSource, RunningSource {
   async *times(revisions: SourceRevisions, request: TimesRequest): AsyncGenerator<TimeEvidence> {
     const { clusterTimes } = await import('./cluster-times.js');
     const access = { client: this.#client, callOptions: this.#callOptions };
-    yield* clusterTimes(this, access, revisions, request);
+    yield* clusterTimes(this, access, revisions, request, this.#leases);
   }
 
   /**
@@ -173,11 +175,12 @@ export class ClusterSource implements CountingSource, RunningSource {
    * revision before it cannot.
    */
   async #compacted(current: number): Promise<number> {
-    if (!(await this.#isCompacted(1))) return 0;
     const last = this.#lastCompacted;
     const isPossible = last > 1 && last <= current;
-    if (!isPossible || (await this.#isCompacted(last)) || !(await this.#isCompacted(last - 1)))
-      this.#lastCompacted = await compactedRevision(this.#access, this.#scope.key);
+    if (isPossible && !(await this.#isCompacted(last)) && (await this.#isCompacted(last - 1)))
+      return last;
+    const hasCompacted = await this.#isCompacted(1);
+    this.#lastCompacted = hasCompacted ? await compactedRevision(this.#access, this.#scope.key) : 0;
     return this.#lastCompacted;
   }
 

@@ -8,8 +8,9 @@ import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js'
 import { TIMES_METHODS } from '../../protocol/proto/times-methods.js';
 import { decodeSpans } from '../../storage/revision-times.js';
 import { LeaseClocks } from '../decoding/lease-clocks.js';
+import { DEFAULT_REGISTRY_PREFIX } from '../decoding/object-key.js';
 import { SeveralRegistriesError } from '../decoding/object-selector.js';
-import { sampledRenewals } from './lease-renewals.js';
+import { sampledRenewals, type WitnessMemory } from './lease-renewals.js';
 import { findRegistryPrefix } from './selected-objects.js';
 import { type KeySource, prefixRange, type SourceRevisions, type TimesRequest } from './source.js';
 
@@ -28,10 +29,11 @@ export async function* clusterTimes(
   access: ClusterAccess,
   revisions: SourceRevisions,
   request: TimesRequest,
+  memory: WitnessMemory,
 ): AsyncGenerator<TimeEvidence> {
   const record = await recordOfMember(access, revisions);
   if (record !== undefined) yield record;
-  yield await timesOfLeases(source, revisions, request);
+  yield await timesOfLeases(source, revisions, request, memory);
 }
 
 /** Returns undefined if the server keeps no record: it is etcd, a proxy, or an older etcdkit. */
@@ -69,16 +71,17 @@ async function timesOfLeases(
   source: KeySource,
   revisions: SourceRevisions,
   request: TimesRequest,
+  memory: WitnessMemory,
 ): Promise<TimeEvidence> {
   let clocks = new LeaseClocks(request.decoding);
   const notes: string[] = [];
   try {
-    clocks = await readClocks(source, revisions, request).catch(async (error: unknown) => {
+    clocks = await readClocks(source, revisions, request, memory).catch(async (error: unknown) => {
       // Kubernetes compacts every five minutes, so a second attempt has time.
       if (!isEtcdError(error, 'Compacted')) throw error;
       const { compacted } = await source.revisions();
       const current = Math.max(revisions.current, compacted);
-      return readClocks(source, { current, compacted }, request);
+      return readClocks(source, { current, compacted }, request, memory);
     });
   } catch (error) {
     if (error instanceof SeveralRegistriesError) notes.push(error.message);
@@ -91,19 +94,34 @@ async function timesOfLeases(
   return { ...evidence, clockOffsetMillis, notes: [...notes, ...(evidence.notes ?? [])] };
 }
 
+/** Returns undefined if there are no Leases. */
+async function leaseDirectory(
+  source: KeySource,
+  typed: string | undefined,
+): Promise<string | undefined> {
+  const ifUsed = async (registry: string): Promise<string | undefined> => {
+    const directory = `${registry}leases/`;
+    return (await source.count(prefixRange(Buffer.from(directory)))) > 0 ? directory : undefined;
+  };
+  // The search for the registry makes etcd visit every key in it.
+  const usual = typed === undefined ? await ifUsed(DEFAULT_REGISTRY_PREFIX) : undefined;
+  return usual ?? ifUsed(await findRegistryPrefix([{ source }], typed));
+}
+
 async function readClocks(
   source: KeySource,
   revisions: SourceRevisions,
   request: TimesRequest,
+  memory: WitnessMemory,
 ): Promise<LeaseClocks> {
   const { current, compacted } = revisions;
   const clocks = new LeaseClocks(request.decoding);
-  const directory = `${await findRegistryPrefix([{ source }], request.registryPrefix)}leases/`;
+  const directory = await leaseDirectory(source, request.registryPrefix);
+  if (directory === undefined) return clocks;
   const range = prefixRange(Buffer.from(directory));
-  if ((await source.count(range)) === 0) return clocks;
   const renewals = isRecent({ from: compacted + 1, current })
     ? source.changes({ range, to: current })
-    : sampledRenewals(source, directory, revisions, request);
+    : sampledRenewals(source, directory, revisions, request, memory);
   for await (const batch of renewals) {
     for (const { isDelete, keyValue } of batch)
       clocks.see(keyValue.key, isDelete ? undefined : keyValue.value, keyValue.modRevision);

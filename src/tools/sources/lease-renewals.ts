@@ -1,4 +1,4 @@
-import { keyText } from '../../base/bytes.js';
+import { type KeyText, keyText } from '../../base/bytes.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { MAX_LEASES, renewalOf } from '../decoding/lease-clocks.js';
@@ -36,19 +36,34 @@ const NEIGHBOURS = 2;
 /** An action may reach this many revisions beyond those that are asked for. */
 const MARGIN_REVISIONS = 1000;
 
+/** A witness with more renewals than this is not remembered. */
+const MAX_REMEMBERED_RENEWALS = 2000;
+
+/** The witnesses of the last reading, so that a live view fetches each renewal only once. */
+export interface WitnessMemory {
+  witnesses: ReadonlyMap<KeyText, KeyVersions>;
+}
+
 /** Yields renewals of the Leases in a directory, in the order of their revisions. */
 export async function* sampledRenewals(
   source: KeySource,
   directory: string,
   { current, compacted }: SourceRevisions,
   request: TimesRequest,
+  memory: WitnessMemory,
 ): AsyncGenerator<readonly SourceChange[]> {
   const oldest = Math.max(1, compacted);
   const range = prefixRange(Buffer.from(directory));
   const keys = await chooseWitnesses(source, directory, [current, oldest], request);
-  const witnesses = await Promise.all(
-    keys.map((key) => KeyVersions.open((at) => keyAt(source, key, at), oldest, current)),
-  );
+  const open = async (key: Buffer): Promise<[KeyText, KeyVersions]> => {
+    const known = memory.witnesses.get(keyText(key));
+    const earlier = known && known.versions.length <= MAX_REMEMBERED_RENEWALS ? known : undefined;
+    const readAt = (revision: number) => keyAt(source, key, revision);
+    return [keyText(key), await KeyVersions.open(readAt, oldest, current, earlier)];
+  };
+  const byKey = new Map(await Promise.all(keys.map(open)));
+  memory.witnesses = byKey;
+  const witnesses = [...byKey.values()];
   const readIn = (from: number, to: number): SourceChange[] =>
     witnesses
       .flatMap(({ versions }) => versions)
@@ -60,7 +75,7 @@ export async function* sampledRenewals(
     round < COARSE_ROUNDS ? stretches : focus.edges(stretches),
   );
   const listed = witnesses.flatMap(({ stretches }) => focus.listed(stretches).filter(isOpen));
-  const count = listed.reduce((sum, stretch) => sum + (missingVersions(stretch) ?? 0), 0);
+  const count = listed.reduce((sum, stretch) => sum + unreadRenewals(stretch), 0);
   const from = Math.min(...listed.map(({ before }) => before.last + 1));
   const to = Math.max(...listed.map(({ after }) => after.first - 1));
   const isCostly = async () => isRunning(source) && (await source.isCostly(range, { from, to }));
@@ -69,10 +84,21 @@ export async function* sampledRenewals(
     return yield readIn(compacted + 1, current);
   }
   yield readIn(compacted + 1, from - 1);
-  const names = new Set(keys.map((key) => keyText(key)));
-  for await (const changes of source.changes({ range, from, to }))
-    yield changes.filter(({ keyValue }) => names.has(keyText(keyValue.key)));
+  for await (const changes of source.changes({ range, from, to })) {
+    const renewals = changes.filter(({ keyValue }) => byKey.has(keyText(keyValue.key)));
+    for (const [name, witness] of byKey) {
+      if (witness.versions.length > MAX_REMEMBERED_RENEWALS) continue;
+      const own = renewals.filter((each) => !each.isDelete && keyText(each.keyValue.key) === name);
+      witness.add(own.map(({ keyValue }) => keyValue));
+    }
+    yield renewals;
+  }
   yield readIn(to + 1, current);
+}
+
+/** Of a Lease that was created within the stretch, this counts the renewals since then. */
+function unreadRenewals(stretch: Stretch): number {
+  return missingVersions(stretch) ?? Math.max(0, (stretch.after.keyValue?.version ?? 0) - 1);
 }
 
 /**

@@ -5,7 +5,7 @@ import { firstIndex } from '../../../src/base/sorted-keys.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { LeaseClocks } from '../../../src/tools/decoding/lease-clocks.js';
 import type { RunningSource } from '../../../src/tools/sources/abilities.js';
-import { sampledRenewals } from '../../../src/tools/sources/lease-renewals.js';
+import { sampledRenewals, type WitnessMemory } from '../../../src/tools/sources/lease-renewals.js';
 import type { TimesRequest } from '../../../src/tools/sources/source.js';
 import { Chronology } from '../../../src/tools/sources/time/chronology.js';
 import { scaledSeeds } from '../../support/scale.js';
@@ -15,6 +15,8 @@ const DIRECTORY = '/registry/leases/';
 const NAMES = ['kube-system/scheduler', 'kube-node-lease/a', 'kube-node-lease/b', 'z/operator'];
 const START = Date.parse('2026-01-01T00:00:00Z');
 const COMPACTED = 1000;
+
+const noMemory = (): WitnessMemory => ({ witnesses: new Map() });
 
 /** A cluster in which one of the Leases is renewed each second. The last is deleted halfway. */
 function clusterOf(seed: number, seconds: number, step = { at: Infinity, seconds: 0 }) {
@@ -70,14 +72,19 @@ function clusterOf(seed: number, seconds: number, step = { at: Infinity, seconds
     current,
     cost,
     whole: chronologyOf(all.filter(({ modRevision }) => modRevision > COMPACTED)),
-    async sample(request: TimesRequest): Promise<Chronology> {
+    async sample(
+      request: TimesRequest,
+      memory = noMemory(),
+      compacted = COMPACTED,
+    ): Promise<Chronology> {
       const renewals: KeyValue[] = [];
-      const revisions = { current, compacted: COMPACTED };
+      const revisions = { current, compacted };
       for await (const batch of sampledRenewals(
         source as RunningSource,
         DIRECTORY,
         revisions,
         request,
+        memory,
       ))
         renewals.push(...batch.map(({ keyValue }) => keyValue));
       return chronologyOf(renewals);
@@ -131,6 +138,31 @@ describe.each(scaledSeeds(5))('the renewals of Leases in a long history (seed %i
     expect(boundsIn(named, 50_000, 55_000)).toEqual(boundsIn(whole, 50_000, 55_000));
     expect(cost.reads).toBeLessThan(1500);
     expect(boundsIn(await sample({}), 2, current)).toEqual(boundsIn(whole, 2, current));
+  });
+
+  it.each([
+    ['point reads', 2000, 0],
+    ['a watch', 900, 1],
+  ])('are not fetched again by the next reading, after %s', async (_, seconds, watches) => {
+    const { current, cost, whole, sample } = clusterOf(seed, seconds);
+    const memory = noMemory();
+    await sample({}, memory);
+    cost.reads = 0;
+    expect(boundsIn(await sample({}, memory), 2, current)).toEqual(boundsIn(whole, 2, current));
+    expect(cost).toEqual({ reads: expect.toSatisfy((reads) => reads < 60), watches });
+  });
+
+  it('are fetched again if a restore has given the same revisions other times', async () => {
+    const memory = noMemory();
+    await clusterOf(seed, 900).sample({}, memory);
+    const { current, whole, sample } = clusterOf(seed, 900, { at: 0, seconds: 3600 });
+    expect(boundsIn(await sample({}, memory), 2, current)).toEqual(boundsIn(whole, 2, current));
+  });
+
+  it('come from a watch if they are many, also of Leases that are newer than the history', async () => {
+    const { cost, sample } = clusterOf(seed, 900);
+    await sample({}, noMemory(), 0);
+    expect(cost).toEqual({ reads: expect.toSatisfy((reads) => reads < 250), watches: 1 });
   });
 
   it.each([60, 400, 3600])(
