@@ -1,8 +1,11 @@
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import Holders from '../../src/commands/holders.js';
+import { StoredChange } from '../../src/storage/offline/stored-change.js';
 import { PATIENT_COMMAND } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
+import { tempDir } from '../support/temp-dir.js';
 import { clientOf, server } from '../tools/cluster/mirror/scene.js';
+import { startMember } from './past/support.js';
 
 it('shows a leader with one key of a fixed name, and points to other keys with a lease', async () => {
   const etcd = await server();
@@ -21,4 +24,21 @@ it('shows a leader with one key of a fixed name, and points to other keys with a
     stdout: '',
     stderr: expect.not.stringContaining('lease'),
   });
+});
+
+it('reads from a file only the values of keys that may be locks', async () => {
+  const [etcd, store] = [await startMember(), await tempDir()];
+  const { kv, lease } = etcd.client;
+  await lease.grant({ ID: 0xbeefn, TTL: 900 });
+  // Numbered keys look like contenders, and lie between the two locks.
+  for (let at = 0; at < 20; at++) await etcd.put(`/m/${at}`, 'other');
+  for (const key of ['/a/beef', '/z/leader'])
+    await kv.put({ key: Buffer.from(key), value: Buffer.from('me'), lease: 0xbeefn });
+  await etcd.backUp(store);
+  const decoded = vi.spyOn(StoredChange.prototype, 'keyValue');
+  onTestFinished(() => decoded.mockRestore());
+  const run = (prefix: string) => runCommand(Holders, [prefix, `--from=${store}`]);
+  expect((await run('/')).stdout).toMatch(/\n\/a +holder .* me\n\/z\/leader +holder .* me\n$/);
+  expect((await run('/m/')).stderr).toContain('found no active lock');
+  expect(decoded.mock.results.filter(({ value }) => value.key.includes('/m/'))).toHaveLength(0);
 });

@@ -15,7 +15,13 @@ import { type DecodedValue, type DecodeOptions, decodeValue } from '../decoding/
 import { textAt, valueAt } from '../decoding/object-fields.js';
 import { markedValue, SecretValue } from '../decoding/secret-value.js';
 import { narrowPages } from '../sources/narrow-pages.js';
-import { eachKey, type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
+import {
+  eachKey,
+  type KeySource,
+  prefixRange,
+  type SourceRange,
+  withValues,
+} from '../sources/source.js';
 
 /** A contender's key is the name, a slash and its own lease in hexadecimal. */
 const CONTENDER = /\/-?[0-9a-f]{1,16}$/;
@@ -24,7 +30,7 @@ const LEASE_OBJECT = /\/leases\/(?!kube-node-lease\/)[^/]+\/[^/]+$/;
 /** Matches the name of a lock that is one fixed key with the holder's lease, as Patroni uses it. */
 const FIXED_NAME = /(^|[/_.:-])(leader|lock|master|primary)$/i;
 /**
- * If no lock is found, at most this many keys are read with their values, to find one with a lease.
+ * If no lock is found, at most this many keys are read again, to find one with a lease.
  */
 const MAX_OTHER_KEYS = 2_000;
 const MAX_NAMES = 10_000;
@@ -183,7 +189,8 @@ async function leasedKey(
   revision?: number,
 ): Promise<FoundContests['leased']> {
   let count = 0;
-  for await (const { key, lease } of eachKey(source, { range, revision })) {
+  const keysOnly = source.kind === 'database';
+  for await (const { key, lease } of eachKey(source, { range, revision, keysOnly })) {
     if (lease !== 0n) return Buffer.from(key);
     if (++count > MAX_OTHER_KEYS) return 'unknown';
   }
@@ -202,18 +209,24 @@ function contenderOf(
 }
 
 /**
- * Reads again, with values, the part of a page whose keys look like locks. The page was read
- * without values, and etcd 3.7 then leaves out the leases too.
+ * Reads the keys of a page that look like locks again, with their values. Of a cluster, the whole part
+ * of the page between them is read: etcd 3.7 leaves out the leases together with the values.
  */
 async function* candidatesIn(
   source: KeySource,
   keyValues: readonly KeyValue[],
   revision: number,
 ): AsyncGenerator<KeyValue> {
-  const candidates = keyValues.filter(({ key }) => {
+  const hasLeases = source.kind === 'database';
+  const candidates = keyValues.filter(({ key, lease }) => {
     const text = keyText(key);
-    return CONTENDER.test(text) || LEASE_OBJECT.test(text) || FIXED_NAME.test(text);
+    if (LEASE_OBJECT.test(text)) return true;
+    return (lease !== 0n || !hasLeases) && (CONTENDER.test(text) || FIXED_NAME.test(text));
   });
+  if (hasLeases) {
+    for await (const found of withValues(source, candidates, revision)) yield* found;
+    return;
+  }
   const [first, last] = [candidates[0], candidates.at(-1)];
   if (first === undefined || last === undefined) return;
   const range = { key: first.key, rangeEnd: Buffer.concat([last.key, Buffer.of(0)]) };

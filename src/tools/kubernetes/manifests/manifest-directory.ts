@@ -32,9 +32,14 @@ export async function withManifestDirectory<T>(
     await nodeFs.makeDirectory(directory, { recursive: true, mode: DIRECTORY_MODE });
     await nodeFs.makeDirectory(staging, { mode: DIRECTORY_MODE });
     try {
+      // Objects come in the order of their keys, so neighbours mostly share a folder.
+      let made = staging;
       const result = await work(async (path, text) => {
         const file = join(staging, ...path);
-        await nodeFs.makeDirectory(dirname(file), { recursive: true, mode: DIRECTORY_MODE });
+        const folder = dirname(file);
+        if (folder !== made)
+          await nodeFs.makeDirectory(folder, { recursive: true, mode: DIRECTORY_MODE });
+        made = folder;
         await writeFile(file, text, { flag: 'wx', mode: FILE_MODE });
       });
       for (const name of await readdir(staging)) {
