@@ -43,6 +43,14 @@ export interface EntryRange {
   readonly withReplaced?: boolean | undefined;
 }
 
+interface ChosenEntries extends EntryRange {
+  /**
+   * Rules out entries before they are checked and decoded. It is not asked about unverified ones, whose
+   * indexes may be wrong.
+   */
+  readonly isWantedIndex?: ((index: number) => boolean) | undefined;
+}
+
 export interface LogReaderOptions {
   /** Called during each pass, with the bytes that were read and the size of the log. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
@@ -113,7 +121,7 @@ export class LogReader {
    * Passes the entries to `take`, sorted by index.
    * @throws WalError if a file was changed meanwhile, ErrnoException, and any error from `take`
    */
-  async entries(take: EntryVisitor, range: EntryRange = {}): Promise<void> {
+  async entries(take: EntryVisitor, range: ChosenEntries = {}): Promise<void> {
     const { from = 0, to = Number.POSITIVE_INFINITY, withReplaced = false } = range;
     const { runs, writtenRuns, segments } = this.outline;
     const starts = new Map<string, number>();
@@ -123,10 +131,15 @@ export class LogReader {
       total += usedBytes;
     }
     for (const run of withReplaced ? writtenRuns : runs) {
-      const last = Math.min(to, withReplaced ? run.writtenIndex : run.lastIndex);
-      if (last < Math.max(from, run.firstIndex)) continue;
+      const isWantedIndex = run.isVerified ? range.isWantedIndex : undefined;
+      const isWanted = (index: number): boolean =>
+        index >= from && isWantedIndex?.(index) !== false;
+      const first = Math.max(from, run.firstIndex);
+      let last = Math.min(to, withReplaced ? run.writtenIndex : run.lastIndex);
+      while (last >= first && !isWanted(last)) last--;
+      if (last < first) continue;
       const start = starts.get(run.file.path) ?? 0;
-      await this.#readRun(run, from, last, take, (at) => this.#onProgress?.(start + at, total));
+      await this.#readRun(run, isWanted, last, take, (at) => this.#onProgress?.(start + at, total));
     }
   }
 
@@ -136,7 +149,7 @@ export class LogReader {
 
   async #readRun(
     run: EntryRun,
-    from: number,
+    isWanted: (index: number) => boolean,
     last: number,
     take: EntryVisitor,
     onProgress: (offset: number) => void,
@@ -153,12 +166,13 @@ export class LogReader {
         if (frame.kind !== 'record') throw changed(file.name, offset);
         // The checksum of each record continues that of the record before. The outline has the
         // checksum of the run's first record, so recomputing them shows whether the file has
-        // changed since it was opened.
-        if (offset > run.offset) crc = crc32c(frame.data, crc);
+        // changed since it was opened. An entry that is skipped only passes its checksum on.
+        const isSkipped = frame.type === RecordType.Entry && !isWanted(index);
+        if (offset > run.offset) crc = isSkipped ? frame.crc : crc32c(frame.data, crc);
         if (frame.crc !== crc) throw changed(file.name, offset);
         offset = frame.end;
         if (frame.type !== RecordType.Entry) continue;
-        if (index >= from) {
+        if (!isSkipped) {
           const { type, term, data } = decodeLogEntry(frame.data);
           const status = this.#statusOf(run, index);
           const waiting = take({ type, term, index, data, isVerified, status });

@@ -2,7 +2,7 @@ import { counted } from '../../base/counted.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { LogOutcomes } from '../../member/replay/outcomes/log-outcomes.js';
 import { loggedRequestOf } from '../../member/replay/outcomes/logged-request.js';
-import type { Outcome } from '../../member/replay/outcomes/outcome.js';
+import type { Bounds, Outcome } from '../../member/replay/outcomes/outcome.js';
 import type { LogEntry } from '../../storage/offline/log-reader.js';
 import type { OutcomeKind } from '../../storage/offline/outcome-kinds.js';
 import { decodeEntryContent, type EntryContent, type EntryFilter } from '../wal/decode-entry.js';
@@ -31,7 +31,7 @@ export interface LogQuery {
   /** The indexes of the entries to search; both ends are included. */
   readonly range: { readonly from: number; readonly to: number };
   readonly search: EntrySearch;
-  /** The first and the last entry that can match, which were noted while the log was opened. */
+  /** The entries that can match, which were noted while the log was opened. */
   readonly span: MatchSpan;
   /** If set, only the entries that made one of these revisions are wanted. */
   readonly revisions: RevisionRange | undefined;
@@ -107,11 +107,19 @@ class LogSearch {
         from: Math.max(from, span.from),
         to: Math.min(range.to, span.to),
         withReplaced: outcomeKinds.includes('not-committed'),
+        isWantedIndex: (index) => span.has(index) && this.#mayMatter(index),
       });
     } finally {
       await this.#leases?.close();
     }
     return { count: this.#count, limits: this.#limits() };
+  }
+
+  /** An entry of other revisions matters only if it may give a wanted key its lease. */
+  #mayMatter(index: number): boolean {
+    const { revisions } = this.#query;
+    if (revisions === undefined || this.#isWantedKey !== undefined) return true;
+    return madeRevision(this.#outcomes?.revisionsAt(index), revisions) !== 'no';
   }
 
   #visit(entry: LogEntry): Promise<void> | undefined {
@@ -158,7 +166,8 @@ class LogSearch {
     const mayHaveOutcome =
       outcome.kind === 'unknown' && outcomeKinds.some((kind) => kind !== 'not-committed');
     if (hasOtherOutcome && !mayHaveOutcome) return undefined;
-    const madeWanted = revisions === undefined ? 'yes' : madeRevision(entry, revisions, outcomes);
+    const madeWanted =
+      revisions === undefined ? 'yes' : madeRevision(outcomes.revisionsOf(entry), revisions);
     if (madeWanted === 'no') return undefined;
     const content = decodeEntryContent(entry);
     const isWanted = endsLease ? this.#isWantedLeaseEnd(content) : this.#isMatch(content);
@@ -219,11 +228,9 @@ function requireInLog({ from = 0, to }: RevisionRange, outcomes: LogOutcomes): v
  * only known to lie within bounds, and these reach beyond the range.
  */
 function madeRevision(
-  entry: LogEntry,
+  revisions: Bounds | undefined,
   { from = 0, to }: RevisionRange,
-  outcomes: LogOutcomes,
 ): 'yes' | 'no' | 'maybe' {
-  const revisions = outcomes.revisionsOf(entry);
   if (revisions === undefined || revisions.high < from || revisions.low > to) return 'no';
   return revisions.low >= from && revisions.high <= to ? 'yes' : 'maybe';
 }

@@ -260,3 +260,28 @@ describe('a damaged log', () => {
     expect([indexes[0], indexes.at(-1), outline.gaps.length]).toEqual([1, 300, 1]);
   });
 });
+
+it('notices a change of an entry after a skipped one, and needs nothing of the skipped one', async () => {
+  const fs = new MemoryFs();
+  const writer = await createWriter(fs);
+  const named = entries(1, 3).map((each) => ({
+    ...each,
+    data: Buffer.from(`value ${each.index}`),
+  }));
+  await writer.save(state(1, 3), named);
+  await writer.close();
+  const log = await LogReader.open(fs, WAL);
+  const { path } = log.outline.segments[0] ?? expect.unreachable();
+  const readAfterChanging = async (index: number): Promise<string[]> => {
+    const file = await fs.open(path, { write: true });
+    await file.write([Buffer.from('V')], (await fileBytes(fs, path)).indexOf(`value ${index}`));
+    await file.close();
+    const found: string[] = [];
+    const isWantedIndex = (each: number) => each !== 2;
+    await log.entries(({ data }) => void found.push(`${data}`), { isWantedIndex });
+    return found;
+  };
+  expect(await readAfterChanging(2)).toEqual(['value 1', 'value 3']);
+  await expect(readAfterChanging(3)).rejects.toThrow('changed while it was read');
+  await log.close();
+});

@@ -7,8 +7,8 @@ import {
   Compare_CompareTarget as CompareTarget,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Put } from '../../../protocol/proto/requests/writes.js';
-import { SortedRows } from '../../../storage/backend/sorted-rows.js';
 import { compareAbsent, isSatisfied, orderOf } from '../../apply/kv/compare.js';
+import { KeyMap } from './key-map.js';
 import type { Bounds, Maybe } from './outcome.js';
 
 /** Maximum number of keys, and of leases, in memory. When there are more, all are forgotten. */
@@ -73,7 +73,7 @@ export interface KnownKeysOptions {
  */
 export class KnownKeys {
   readonly #options: KnownKeysOptions;
-  #keys = new SortedRows<KeyState>();
+  #keys = new KeyMap<KeyState>();
   readonly #leases = new Map<bigint, LeaseState>();
   /**
    * Whether the log is known from its beginning, so that a tracked key or lease that is not in
@@ -90,7 +90,7 @@ export class KnownKeys {
 
   /** Call this where entries are missing. */
   forget(): void {
-    this.#keys = new SortedRows();
+    this.#keys = new KeyMap();
     this.#leases.clear();
     this.#isComplete = false;
     this.#hasForgotten = true;
@@ -258,15 +258,11 @@ export class KnownKeys {
    * that are not in memory.
    */
   *#statesIn(range: RangeBounds): Generator<readonly [KeyText | undefined, KeyState]> {
-    const { start, end } = range;
     if (isOneKey(range)) {
-      yield [start, this.stateOf(start)];
+      yield [range.start, this.stateOf(range.start)];
       return;
     }
-    for (const cursor = this.#keys.cursor(start); cursor.key !== undefined; cursor.advance()) {
-      if (end !== undefined && cursor.key >= end) break;
-      yield [cursor.key, cursor.value as KeyState];
-    }
+    for (const key of this.#keys.keysIn(range)) yield [key, this.stateOf(key)];
     if (!this.#isComplete || this.#options.askedKeys !== undefined) yield [undefined, UNKNOWN_KEY];
   }
 }

@@ -157,9 +157,12 @@ export class LogOutcomes {
     }
     const common = this.#distinct[this.#codes[position] as number] as Outcome;
     const nested = common.succeeded === undefined ? undefined : this.#nested.get(position);
-    const outcome = nested === undefined ? common : { ...common, nested };
+    const { kind, changesKeys, reason, succeeded } = common;
     const { low, high } = this.#bounds.after(position);
-    return outcome.changesKeys === true && low === high ? { ...outcome, revision: low } : outcome;
+    const revision = changesKeys === true && low === high ? low : undefined;
+    if (revision === undefined && nested === undefined) return common;
+    // Spreading `common` would take longer than decoding the entry.
+    return { kind, changesKeys, reason, succeeded, nested, revision };
   }
 
   /** Like the `revision` of {@link of}, but cheap enough for each entry of a log. */
@@ -179,13 +182,17 @@ export class LogOutcomes {
 
   /** Returns the revisions that an entry can have made; undefined if it changed no key. */
   revisionsOf(entry: Pick<LogEntry, 'index' | 'status' | 'isVerified'>): Bounds | undefined {
-    if (this.of(entry).changesKeys === false) return undefined;
-    const [first, second = first] = this.#positions.around(entry.index);
+    return this.of(entry).changesKeys === false ? undefined : this.revisionsAt(entry.index);
+  }
+
+  /** Returns the revisions that any entry with an index can have made, if it changed keys. */
+  revisionsAt(index: number): Bounds {
+    const [first, second = first] = this.#positions.around(index);
     const any = { low: 1, high: Number.POSITIVE_INFINITY };
     if (first === undefined || second === undefined) return any;
-    const isOwn = first.index === entry.index && first === second;
-    const before = first.index <= entry.index ? this.#bounds.after(first.position - +isOwn) : any;
-    const after = second.index >= entry.index ? this.#bounds.after(second.position) : any;
+    const isOwn = first.index === index && first === second;
+    const before = first.index <= index ? this.#bounds.after(first.position - +isOwn) : any;
+    const after = second.index >= index ? this.#bounds.after(second.position) : any;
     return { low: Math.max(before.low + 1, isOwn ? after.low : 0), high: after.high };
   }
 

@@ -1,4 +1,4 @@
-import { type KeyText, keyText } from '../../../base/bytes.js';
+import { type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { isOneKey, isWithin } from '../../../base/range-bounds.js';
 import type { LoggedRequest } from '../../../member/replay/outcomes/logged-request.js';
@@ -26,9 +26,10 @@ const MAX_CHANGES = 1000;
 export class EarlierValues {
   readonly #fs: Fs;
   readonly #databasePath: string | undefined;
+  /** Few values are asked for again, and a string is much cheaper to make than a buffer of its own. */
   readonly #values = new Map<
     KeyText,
-    { value: Buffer; lease: bigint; revision: number | undefined }
+    { value: KeyText; lease: bigint; revision: number | undefined }
   >();
   #bytes = 0;
   #database: Database | undefined;
@@ -40,13 +41,14 @@ export class EarlierValues {
 
   /** Returns the value after the requests taken so far. */
   latest(key: Buffer): Buffer | undefined {
-    return this.#values.get(keyText(key))?.value;
+    const known = this.#values.get(keyText(key));
+    return known && keyBytes(known.value);
   }
 
   /** Returns the value that a revision gave to a key. */
   async at(key: Buffer, revision: number): Promise<Buffer | undefined> {
     const known = this.#values.get(keyText(key));
-    if (known?.revision === revision) return known.value;
+    if (known?.revision === revision) return keyBytes(known.value);
     if (!Number.isSafeInteger(revision) || revision < 1) return undefined;
     return this.#read(async (database) => {
       const row = await (await findBucket(database, 'key'))?.get(encodeRevisionKey(revision, 0));
@@ -120,9 +122,7 @@ export class EarlierValues {
 
   #keep(write: KeyWrite, revision: number | undefined): void {
     if (write.kind !== 'put' || write.value === undefined || write.lease === undefined) return;
-    // A slice of Node's shared pool would keep the whole pool alive.
-    const value = Buffer.allocUnsafeSlow(write.value.length);
-    write.value.copy(value);
+    const value = keyText(write.value);
     this.#values.set(keyText(write.key), { value, lease: write.lease, revision });
     this.#bytes += write.key.length + value.length;
     if (this.#bytes <= MAX_BYTES && this.#values.size <= MAX_KEYS) return;

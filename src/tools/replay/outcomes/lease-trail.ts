@@ -1,10 +1,9 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
-import { isWithin } from '../../../base/range-bounds.js';
+import { KeyMap } from '../../../member/replay/outcomes/key-map.js';
 import { MAX_KEYS } from '../../../member/replay/outcomes/known-keys.js';
 import type { LoggedRequest } from '../../../member/replay/outcomes/logged-request.js';
 import type { Outcome } from '../../../member/replay/outcomes/outcome.js';
 import { type KeyWrite, keysOf } from '../../../protocol/proto/requests/writes.js';
-import { SortedRows } from '../../../storage/backend/sorted-rows.js';
 import { requestedWrites } from './requested-writes.js';
 
 /** Tracks which keys the requests of a log have attached to each lease. */
@@ -12,7 +11,7 @@ export class LeaseTrail {
   /** Whether keys were left out, because there were too many. */
   hasDroppedKeys = false;
   /** The leases that each key may have. There are several if an outcome is unknown. */
-  readonly #leases = new SortedRows<Set<bigint>>();
+  readonly #leases = new KeyMap<Set<bigint>>();
   /** The keys of each lease, and whether each has that lease for certain. */
   readonly #keys = new Map<bigint, Map<KeyText, boolean>>();
 
@@ -53,13 +52,7 @@ export class LeaseTrail {
   }
 
   #trackedIn(write: KeyWrite): KeyText[] {
-    if (this.#leases.size === 0) return [];
-    const range = keysOf(write);
-    const keys: KeyText[] = [];
-    const cursor = this.#leases.cursor(range.start);
-    for (; cursor.key !== undefined && isWithin(cursor.key, range); cursor.advance())
-      keys.push(cursor.key);
-    return keys;
+    return this.#leases.size === 0 ? [] : [...this.#leases.keysIn(keysOf(write))];
   }
 
   #detach(key: KeyText, lease: bigint, isCertain: boolean): void {

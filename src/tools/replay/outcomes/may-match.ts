@@ -33,17 +33,26 @@ function isBelow(key: Buffer, other: Buffer): boolean {
   return compareBytes(key, 0, key.length, other, 0, other.length) < 0;
 }
 
+/** The bits of a number that V8 stores without allocating. */
+const WORD_BITS = 30;
+
 /**
- * Notes the indexes of the first and the last entry that may match a search. Opening a log reads
- * all its records anyway, and passes them to `onRecord`. The search then reads only this range.
+ * Notes the indexes of the entries that may match a search. Opening a log reads all its records anyway,
+ * and passes them to `onRecord`. The search then decodes only these entries.
  */
 export class MatchSpan {
   from = Number.POSITIVE_INFINITY;
   to = 0;
+  /** One bit for each index. */
+  readonly #words = new Map<number, number>();
   readonly #search: EntrySearch;
 
   constructor(search: EntrySearch) {
     this.#search = search;
+  }
+
+  has(index: number): boolean {
+    return ((this.#words.get(Math.floor(index / WORD_BITS)) ?? 0) & bitOf(index)) !== 0;
   }
 
   readonly onRecord = ({ type, data }: RecordFields): void => {
@@ -53,9 +62,15 @@ export class MatchSpan {
       if (!mayMatch(this.#search, entry)) return;
       this.from = Math.min(this.from, entry.index);
       this.to = Math.max(this.to, entry.index);
+      const word = Math.floor(entry.index / WORD_BITS);
+      this.#words.set(word, (this.#words.get(word) ?? 0) | bitOf(entry.index));
     } catch (error) {
       // The reader reports this as damage.
       if (!(error instanceof DecodeError)) throw error;
     }
   };
+}
+
+function bitOf(index: number): number {
+  return 1 << (index % WORD_BITS);
 }
