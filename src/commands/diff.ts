@@ -150,8 +150,10 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     });
     const isShared = await shareSource(left, right);
     const ends = (isShared ? [left, right] : [left]).map(({ state }) => state.revision ?? Infinity);
-    const first = older.request && { ...older.request, lastRevision: Math.max(...ends) };
-    const second = isShared ? [] : [newer.request];
+    // Two states of one store are opened separately, but often come from one backup.
+    const shared = older.request?.location === newer.request?.location ? {} : undefined;
+    const first = older.request && { ...older.request, shared, lastRevision: Math.max(...ends) };
+    const second = isShared ? [] : [newer.request && { ...newer.request, shared }];
     const shown = extendDecoding(decoding, {
       hidesBookkeeping: hidesBookkeeping(this.parsedArguments, terminal.outIsTerminal),
     });

@@ -1,6 +1,5 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import type { FlagValues } from '../../base/flags/declaration.js';
-import { isLatest } from '../../base/recovery-target.js';
 import type { Client } from '../../client/client.js';
 import type { RangeRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
@@ -96,7 +95,7 @@ export class ExtendedGet {
       server,
       onNotice: noticesOn(terminal),
     });
-    const readsOneKey = scope.rangeEnd.length === 0 && !isLatest(wanted.state);
+    const readsOneKey = scope.rangeEnd.length === 0;
     await printAnswer(reader, [{ ...request, serializable, readsOneKey }], question, {
       part: print,
     });

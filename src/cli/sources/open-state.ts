@@ -24,11 +24,13 @@ export async function namesFiles(from: string): Promise<boolean> {
  */
 export async function withStoredState(
   reader: Reader & { readonly flags: FlagValues<typeof STORED_STATE_FLAGS> },
+  { showsKeys }: { readonly showsKeys: boolean },
   work: (state: ClusterState) => Promise<void>,
 ): Promise<void> {
   const { terminal, format, flags } = reader;
   offerNativeCrc32c(loadNativeCrc32c);
-  const request = namedSource(flags.from, { ...reader, state: chosenState(flags) });
+  const named = namedSource(flags.from, { ...reader, state: chosenState(flags) });
+  const request = { ...named, omitsKeys: !showsKeys };
   const options = { walDirectory: request.walDirectory, onNotice: noticesOn(terminal) };
   await withSource(await connectedRequest(reader, request), async (source) => {
     const state = await withProgress(terminal, format, 'reading', (onProgress) =>

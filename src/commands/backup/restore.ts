@@ -79,7 +79,9 @@ export default class BackupRestore extends RestoreCommand {
     const isIntoCluster = dataTargetOf(input) === 'cluster';
     // A restore into files accepts any format of `-w`, and prints plain text for all but JSON.
     const format = isIntoCluster ? this.requireFormat() : this.format;
-    const options = sourceOptions({ terminal, flags, format, state });
+    // The history of selected objects is read from the same backup as their state.
+    const shared = isIntoCluster ? {} : undefined;
+    const options = { ...sourceOptions({ terminal, flags, format, state }), shared };
     const withBackup: WithBackup<Source> = async (keptPrefix, work) => {
       const location = await chosenLocation(named, flags.tag);
       const words = restoreWords('etcdkit backup restore', this.argv, flags);

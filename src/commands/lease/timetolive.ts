@@ -24,6 +24,10 @@ export default class LeaseTimeToLive extends StateCommand<typeof FLAGS> {
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
 
+  protected override get showsKeys(): boolean {
+    return this.parsedArguments.flags.keys === true;
+  }
+
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { keys } = input.flags;
     const id = leaseIdArgument(

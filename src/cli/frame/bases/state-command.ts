@@ -14,6 +14,11 @@ export abstract class StateCommand<
 > extends ClientCommand<Declared> {
   static override etcdkitFlags = Object.keys(STORED_STATE_FLAGS);
 
+  /** Whether the command asks for keys. If not, those of a store are not copied. */
+  protected get showsKeys(): boolean {
+    return false;
+  }
+
   protected async withState(
     rule: DeadlineRule,
     work: (state: ClusterState, printer: Printer) => Promise<void>,
@@ -28,7 +33,9 @@ export abstract class StateCommand<
         return this.withSession((session, printer) => {
           this.checkFormat(printer.format);
           const reader = { session, terminal: this.terminal, flags, format: printer.format };
-          return withStoredState(reader, (state) => work(state, printer));
+          return withStoredState(reader, { showsKeys: this.showsKeys }, (state) =>
+            work(state, printer),
+          );
         });
       }
     }

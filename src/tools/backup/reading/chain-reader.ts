@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, type KeyText, keyBytes } from '../../../base/bytes.js';
+import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
 import type { Join, LogPosition } from '../../../base/history-match.js';
 import { isOneKey, isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import {
@@ -10,6 +10,13 @@ import {
 import { ToolError } from '../../../base/tool-error.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { CountedChanges, RevisionSpan, SourceChange } from '../../files/keys/changes.js';
+import type {
+  BytesFilter,
+  IndexPage,
+  IndexPageRequest,
+  KeyAtRevision,
+  StateRange,
+} from '../../files/keys/index/file-index.js';
 import { isLostFile } from '../backup-error.js';
 import { isDoubtful } from '../doubt.js';
 import { logPositionOf, type Manifest } from '../manifest.js';
@@ -23,6 +30,8 @@ import { joinsToProve } from './chain-choice.js';
 import type { Block, ChainRows, Changes, StoreAccess } from './chain-rows.js';
 import { withMissingKeyHint } from './missing-key.js';
 import { EVERY_KEY, RowCache } from './row-cache.js';
+import type { RowFile } from './row-file.js';
+import { countIn, pageOf, pageWith } from './row-listing.js';
 
 /*
  * Reads the keys, changes and times of a *chain*, which is a full backup with the changes that were
@@ -69,6 +78,8 @@ type Clock = (revision: number) => TimeBounds | undefined;
 interface ChangesOptions {
   /** Dates the revisions inside the full backup, which has no times, from its `leaseTimes`. */
   readonly estimateTimes: (leaseTimes: TimeEvidence) => Clock;
+  /** Leaves out the changes that it refuses. The value of a deletion is empty. */
+  readonly filter?: BytesFilter | undefined;
   /** Is called with the size of the files of changes that have been read or skipped. */
   readonly onStoredBytes?: ((bytes: number) => void) | undefined;
 }
@@ -116,50 +127,83 @@ export class ChainReader {
     this.#chain = chainOf(this.#chain.manifest, kept);
   }
 
-  /** Returns the first keys of a range at a revision, and the `next` key if there are more. */
-  page(
-    keys: RangeBounds,
+  /** Returns the first keys of a range at a revision. One key is searched for, and not filtered. */
+  async page(request: IndexPageRequest): Promise<IndexPage> {
+    const { bounds, revision, keysOnly } = request;
+    const page = isOneKey(bounds)
+      ? pageWith(await this.#keyAt(bounds.start, revision), keysOnly)
+      : await this.#listing(request, ({ file }) => pageOf(file, request));
+    for (const keyValue of keysOnly ? [] : page.keyValues) this.#noteLease(keyValue);
+    return page;
+  }
+
+  async count(range: StateRange): Promise<number> {
+    if (!isOneKey(range.bounds)) return this.#listing(range, ({ file }) => countIn(file, range));
+    return (await this.#keyAt(range.bounds.start, range.revision)) ? 1 : 0;
+  }
+
+  /**
+   * Returns the values of the first keys, undefined for those that did not exist. It stops after the
+   * value that reaches `maxBytes`. One search looks for all of them.
+   */
+  async lookUp(
+    lookups: readonly KeyAtRevision[],
+    maxBytes: number,
+  ): Promise<(KeyValue | undefined)[]> {
+    const keys = lookups.map(({ key }) => keyText(key));
+    const found: (KeyValue | undefined)[] = [];
+    let bytes = 0;
+    try {
+      for (const [at, { revision }] of lookups.entries()) {
+        const keyValue = await this.#keyAt(keys[at] as KeyText, revision, keys);
+        if (keyValue !== undefined) this.#noteLease(keyValue);
+        found.push(keyValue);
+        bytes += keyValue?.value.length ?? 0;
+        if (bytes >= maxBytes) break;
+      }
+    } catch (error) {
+      // A file that is lost must not cost the keys before it. The next call meets the error again.
+      if (found.length === 0 || !isLostFile(error)) throw error;
+    }
+    return found;
+  }
+
+  #keyAt(
+    key: KeyText,
     revision: number,
-    { limit, keysOnly }: { readonly limit: number; readonly keysOnly?: boolean | undefined },
-  ): Promise<{ readonly keyValues: KeyValue[]; readonly next?: Buffer }> {
-    const shown = (keyValue: KeyValue): KeyValue => {
-      if (keysOnly) return { ...keyValue, key: Buffer.from(keyValue.key), value: EMPTY_BYTES };
-      if (keyValue.lease !== 0n) this.#leased.set(keyValue.lease, keyValue.modRevision);
-      return keyValue;
-    };
-    return this.#using(keys, async (rows) => {
-      if (isOneKey(keys)) {
-        const found = await rows.keyAt(keys.start, revision, (key) =>
-          this.#cache.findInEarlierRows(this.#chain, key),
-        );
-        return { keyValues: found ? [shown(found)] : [] };
-      }
-      await rows.loadUpTo(revision, keys);
-      const { file } = rows;
-      const keyValues: KeyValue[] = [];
-      for (const key of file.keysFrom(keys.start)) {
-        if (!isWithin(key, keys)) break;
-        const { last } = file.around(key, revision);
-        if (last === undefined || file.isDeletion(last)) continue;
-        if (keyValues.length === limit) return { keyValues, next: keyBytes(key) };
-        keyValues.push(shown((await file.read(last)).keyValue));
-      }
-      return { keyValues };
+    others?: readonly KeyText[],
+  ): Promise<KeyValue | undefined> {
+    return this.#using({ start: key, end: `${key}\0` }, (rows) =>
+      rows.keyAt(key, revision, others, () => this.#cache.findInEarlierRows(this.#chain, key)),
+    );
+  }
+
+  #listing<T>({ bounds, revision }: StateRange, list: (rows: ChainRows) => T): Promise<T> {
+    return this.#using(bounds, async (rows) => {
+      await rows.loadUpTo(revision, bounds);
+      return list(rows);
     });
+  }
+
+  #noteLease({ lease, modRevision }: KeyValue): void {
+    if (lease !== 0n) this.#leased.set(lease, modRevision);
   }
 
   /** Yields the changes of some keys with their times, in batches, in revision order. */
   async *changes(
     wanted: WantedKeys,
     span: RevisionSpan,
-    { estimateTimes, onStoredBytes }: ChangesOptions,
+    { estimateTimes, filter, onStoredBytes }: ChangesOptions,
   ): AsyncGenerator<SourceChange[]> {
     const held = await this.#cache.hold(this.#chain, wanted);
     const { rows } = held;
     try {
       const blocks = blocksIn(rows, span);
       if (blocks.some(({ index }) => index)) this.#cache.readAhead.noteRead(this.#chain);
-      const isWanted = keyTest(wanted);
+      const isWantedKey = keyTest(wanted);
+      const isWanted = (row: number): boolean =>
+        isWantedKey(rows.file.keyOf(row)) &&
+        (filter === undefined || passes(rows.file, row, filter));
       for await (const [{ segments }, changes] of rows.changesOf(blocks, wanted)) {
         const isFullBackup = segments.length === 0;
         const clock = isFullBackup ? estimateTimes(await rows.leaseTimes()) : receiptClock(changes);
@@ -321,24 +365,30 @@ function keyTest(wanted: WantedKeys): (key: KeyText) => boolean {
   };
 }
 
+function passes(file: RowFile, row: number, filter: BytesFilter): boolean {
+  if (file.isDeletion(row)) return filter(keyBytes(file.keyOf(row)), EMPTY_BYTES);
+  const { key, value } = file.view(row);
+  return filter(key, value);
+}
+
 function blocksIn({ blocks }: ChainRows, { from, to }: RevisionSpan): Block[] {
   return blocks.filter((block) => Math.max(from, block.from) <= Math.min(to, block.to));
 }
 
-/** Yields the loaded changes of a block that are of wanted keys and lie in a span of revisions. */
-async function* changesIn(
+/** Yields the loaded changes of a block that are wanted and lie in a span of revisions. */
+function* changesIn(
   { file }: ChainRows,
   changes: Changes,
   timeOf: Clock,
-  isWanted: (key: KeyText) => boolean,
+  isWanted: (row: number) => boolean,
   { from, to }: RevisionSpan,
-): AsyncGenerator<SourceChange[]> {
+): Generator<SourceChange[]> {
   let [batch, bytes] = [[] as SourceChange[], 0];
   for (const [start, end] of changes.runs) {
     for (let row = start; row < end; row++) {
       const revision = file.revisionOf(row);
-      if (revision < from || revision > to || !isWanted(file.keyOf(row))) continue;
-      const { isDelete, keyValue } = await file.read(row);
+      if (revision < from || revision > to || !isWanted(row)) continue;
+      const { isDelete, keyValue } = file.read(row);
       batch.push({ isDelete, keyValue, time: timeOf(revision) });
       bytes += keyValue.value.length;
       if (batch.length < BATCH.changes && bytes < BATCH.bytes) continue;

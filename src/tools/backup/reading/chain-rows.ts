@@ -1,26 +1,20 @@
-import { join } from 'node:path';
 import { EMPTY_BYTES, type KeyText, keyText } from '../../../base/bytes.js';
 import { mapInParallel } from '../../../base/chunks.js';
 import type { FileHandle } from '../../../base/platform/files/fs.js';
-import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../../base/time-span.js';
 import { Lease } from '../../../protocol/proto/gen/leasepb/lease.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { keyOf, PlainKeyValue, valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../../storage/backend/backend.js';
-import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { elementsOf, type LeafPlaces } from '../../../storage/bbolt/leaf.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { BackupDamage } from '../../archives/damage.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { LeaseClocks } from '../../decoding/lease-clocks.js';
 import type { RevisionSpan } from '../../files/keys/changes.js';
-import type { BackupStore } from '../../stores/store.js';
-import { type UnpackSettings, unpackPlan } from '../restore/recovered-snapshot.js';
 import type { Chain } from '../segments/chain.js';
 import { Continuation, SegmentDamage } from '../segments/continuation.js';
-import { planWith } from '../segments/recovery-plan.js';
 import type { Segment } from '../segments/segment.js';
 import {
   type SegmentContent,
@@ -31,6 +25,7 @@ import {
 } from '../segments/segment-content.js';
 import { indexFile } from '../segments/segment-index.js';
 import { SegmentReader } from '../segments/segment-store.js';
+import type { BackupAccess, BackupFile } from './backup-file.js';
 import { BlockIndex, type WantedKeys } from './block-index.js';
 import { KeySearch } from './key-search.js';
 import type { ReadAhead } from './read-ahead.js';
@@ -65,13 +60,10 @@ const AHEAD_INDEXES = 32;
 /** For more keys than this, a search is no faster than keeping all rows. */
 const MAX_SEARCHED_KEYS = 50_000;
 
-export interface StoreAccess extends UnpackSettings {
-  readonly store: BackupStore;
+export interface StoreAccess extends BackupAccess {
   /** The names of the indexes that the store has. Default: none is used. */
   readonly indexFiles?: ReadonlySet<string> | undefined;
   readonly decoding?: DecodeOptions | undefined;
-  /** Creates an empty, private directory, which the caller removes. */
-  readonly temporaryDirectory: () => Promise<string>;
 }
 
 /** The rows that have been loaded from one block, or from its extract. */
@@ -124,21 +116,16 @@ type BackupLookup = (
   key: KeyText,
 ) => Promise<{ readonly keyValue: KeyValue | undefined } | undefined>;
 
-/** An unpacked full backup, opened as a database and as a plain file. */
-interface UnpackedBackup {
-  readonly database: BboltFile;
-  readonly file: FileHandle;
-}
-
 /** The rows of a full backup and of its stored changes. Each block is read when it is needed. */
 export class ChainRows {
   readonly scope: RangeBounds;
   readonly file: RowFile;
+  /** Loaded rows refer to their values in it, so it stays open. */
+  readonly backup: BackupFile;
   /** In order. The first is the full backup. */
   readonly blocks: readonly [Block, ...Block[]];
   /** The granted seconds of the leases in the blocks that were read. */
   readonly #leases = new Map<bigint, number>();
-  readonly #chain: Chain;
   readonly #access: StoreAccess;
   readonly #reader: SegmentReader;
   readonly #clocks: LeaseClocks;
@@ -149,13 +136,18 @@ export class ChainRows {
    * been read so far, and one pass over a block serves them all.
    */
   #search: KeySearch | undefined;
-  /** The unpacked full backup. Loaded rows refer to their values in it, so it stays open. */
-  #database: Promise<UnpackedBackup> | undefined;
 
-  constructor(chain: Chain, scope: RangeBounds, access: StoreAccess, readAhead: ReadAhead) {
+  constructor(
+    chain: Chain,
+    scope: RangeBounds,
+    access: StoreAccess,
+    readAhead: ReadAhead,
+    backup: BackupFile,
+  ) {
     this.scope = scope;
     this.file = new RowFile(access.temporaryDirectory);
-    this.#chain = chain;
+    this.backup = backup;
+    backup.join(this.#closing.signal);
     this.#access = access;
     this.#reader = new SegmentReader(access.store, chain.manifest, access.keys, readAhead.fetch);
     this.blocks = blocksOf(chain, (segment, previous) =>
@@ -229,11 +221,13 @@ export class ChainRows {
   /**
    * Returns a key as it was at a revision. It reads one block after another, going backwards from
    * that revision, until no unread block can have a newer row of the key.
+   * @param others keys that will be asked for next
    * @param findElsewhere is tried before the full backup is fetched, and may save that
    */
   async keyAt(
     key: KeyText,
     revision: number,
+    others: readonly KeyText[] = [],
     findElsewhere?: BackupLookup,
   ): Promise<KeyValue | undefined> {
     const { file, blocks } = this;
@@ -242,7 +236,7 @@ export class ChainRows {
     for (let blocksRead = 0; ; ) {
       const unread = blocks.findLast(mayHaveRow);
       const { last, next } = file.around(key, revision);
-      const found = last === undefined ? undefined : await file.read(last);
+      const found = last === undefined ? undefined : file.read(last);
       const keyValue = found?.isDelete ? undefined : found?.keyValue;
       if (unread === undefined || (found?.keyValue.modRevision ?? 0) > unread.to) return keyValue;
 
@@ -250,7 +244,7 @@ export class ChainRows {
       // very next revision, it did not exist before. If that row is the next version after the one
       // found, no change lies between them. Otherwise its create revision tells how far back to
       // look.
-      const later = next === undefined ? undefined : (await file.read(next)).keyValue;
+      const later = next === undefined ? undefined : file.read(next).keyValue;
       if (later?.createRevision === revision + 1) return undefined;
       if (isNextVersion(keyValue, later)) return keyValue;
       const created = later && later.createRevision <= revision ? later.createRevision : 0;
@@ -260,7 +254,7 @@ export class ChainRows {
       const isAtOrigin = created > 0 && later?.version === 2 && mayHaveRow(origin);
       const block = isAtOrigin ? origin : unread;
 
-      const needsFetch = block === blocks[0] && !this.hasBackup && block.to <= revision;
+      const needsFetch = block === blocks[0] && !this.backup.isFetched && block.to <= revision;
       const elsewhere = needsFetch ? await findElsewhere?.(key) : undefined;
       if (elsewhere !== undefined) return elsewhere.keyValue;
       const consulting = this.#consultIndex(block, key);
@@ -269,7 +263,7 @@ export class ChainRows {
         continue;
       }
       if (unread.to <= revision && file.keys.length < MAX_SEARCHED_KEYS)
-        this.#search ??= new KeySearch([key, ...file.keys]);
+        this.#search ??= new KeySearch([key, ...others, ...file.keys]);
       if (blocksRead++ >= NEAR_BLOCKS && !isAtOrigin)
         this.#searchAhead(key, revision, unread, origin);
       await this.#readForKey(block, key, revision);
@@ -301,22 +295,6 @@ export class ChainRows {
     if (origin === blocks[0]) void this.#readForKey(origin, key, revision);
     if (this.#search?.has(key))
       void this.#readForKey(blocks[blocks.indexOf(current) - 1] ?? current, key, revision);
-  }
-
-  /**
-   * Gives the unpacked full backup to another `ChainRows` of the same chain, which was created for
-   * a wider range of keys, so that the backup is not fetched twice. Does nothing if a read of this
-   * object may still be using the backup.
-   */
-  handOverBackup(heir: ChainRows): void {
-    const { isSearched, loading } = this.blocks[0];
-    if (!isSearched || loading !== undefined || heir.#database !== undefined) return;
-    [heir.#database, this.#database] = [this.#database, undefined];
-  }
-
-  /** Whether the full backup has been fetched, or is being fetched. */
-  get hasBackup(): boolean {
-    return this.#database !== undefined;
   }
 
   /**
@@ -374,7 +352,7 @@ export class ChainRows {
         extract.loading,
       ]),
     );
-    await this.#closeDatabase();
+    await this.backup.leave(this.#closing.signal);
     await this.file.close();
   }
 
@@ -469,7 +447,7 @@ export class ChainRows {
   }
 
   async #searchBackup(search: KeySearch): Promise<void> {
-    await this.#openDatabase();
+    await this.backup.open();
     // More rows may have been read while the backup was being fetched. The previous values of their
     // keys will be asked for next, so these keys join the search. That is not possible if another
     // block has already been searched without them, because its rows of these keys would be missed.
@@ -484,7 +462,7 @@ export class ChainRows {
   }
 
   async #eachLeaf(name: string, take: (leaf: LeafPlaces) => unknown): Promise<void> {
-    const { database } = await this.#openDatabase();
+    const { database } = await this.backup.open();
     const bucket = await database.bucket(name);
     if (bucket !== undefined) await database.eachLeaf(bucket, undefined, take);
   }
@@ -515,35 +493,9 @@ export class ChainRows {
     }
   }
 
-  /** Fetches and unpacks the full backup, once. */
-  #openDatabase(): Promise<UnpackedBackup> {
-    const { store, temporaryDirectory } = this.#access;
-    this.#database ??= temporaryDirectory().then(async (directory) => {
-      const plan = planWith(this.#chain, this.blocks[0].to);
-      try {
-        const options = { ...this.#access, directory, signal: this.#closing.signal };
-        return await openUnpacked(await unpackPlan(store, plan, options));
-      } finally {
-        // The unpacked file is unlinked at once, so that a killed process leaves nothing decrypted
-        // behind. It stays readable while it is open.
-        for (const name of await nodeFs.readDirectory(directory))
-          await nodeFs.remove(join(directory, name));
-      }
-    });
-    return this.#database;
-  }
-
-  async #closeDatabase(): Promise<void> {
-    const opening = this.#database;
-    this.#database = undefined;
-    // If unpacking has failed, the reads that needed the backup have reported that.
-    const unpacked = await opening?.catch(() => undefined);
-    await Promise.all([unpacked?.database.close(), unpacked?.file.close()]);
-  }
-
   async #readBackup(block: Block): Promise<void> {
     await block.searching;
-    const { file } = await this.#openDatabase();
+    const { file } = await this.backup.open();
     await this.#eachLeaf('key', (leaf) => {
       const start = this.file.count;
       this.#addLeaf(leaf, file);
@@ -624,16 +576,6 @@ export class ChainRows {
     this.#closing.signal.throwIfAborted();
     this.#access.signal?.throwIfAborted();
     return this.file.hasFullPages ? this.file.flush() : undefined;
-  }
-}
-
-async function openUnpacked(path: string): Promise<UnpackedBackup> {
-  const file = await nodeFs.open(path, { read: true });
-  try {
-    return { database: await BboltFile.open(nodeFs, path), file };
-  } catch (error) {
-    await file.close();
-    throw error;
   }
 }
 

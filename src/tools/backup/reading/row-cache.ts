@@ -2,6 +2,7 @@ import type { KeyText } from '../../../base/bytes.js';
 import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { Chain } from '../segments/chain.js';
+import { BackupFile } from './backup-file.js';
 import { ChainRows, type StoreAccess } from './chain-rows.js';
 import { ReadAhead } from './read-ahead.js';
 
@@ -49,31 +50,23 @@ export class RowCache {
    * none. The caller must decrement `users` when it is done.
    */
   async hold(chain: Chain, keys: RangeBounds = this.scope): Promise<OpenRows> {
-    const held = this.#open.find(
-      (each) => each.chain === chain && !each.hasFailed && contains(each.rows.scope, keys),
-    ) ?? {
-      chain,
-      rows: new ChainRows(
-        chain,
-        contains(this.scope, keys) ? this.scope : EVERY_KEY,
-        this.access,
-        this.readAhead,
-      ),
-      users: 0,
-      hasFailed: false,
-    };
-    // If a `ChainRows` with a narrower scope has already fetched this full backup, the new one
-    // takes the unpacked file over.
-    if (!this.#open.includes(held)) {
-      for (const other of this.#open)
-        if (other.chain === chain) other.rows.handOverBackup(held.rows);
-    }
+    const held =
+      this.#open.find(
+        (each) => each.chain === chain && !each.hasFailed && contains(each.rows.scope, keys),
+      ) ?? this.#create(chain, contains(this.scope, keys) ? this.scope : EVERY_KEY);
     held.users++;
     const all = [held, ...this.#open.filter((each) => each !== held)];
     const idle = all.slice(KEPT_CHAINS).filter(({ users }) => users === 0);
     this.#open = all.filter((each) => !idle.includes(each));
     for (const { rows } of idle) await rows.close();
     return held;
+  }
+
+  #create(chain: Chain, scope: RangeBounds): OpenRows {
+    const other = this.#open.find((each) => each.chain.manifest === chain.manifest);
+    const backup = other?.rows.backup ?? new BackupFile(chain, this.access);
+    const rows = new ChainRows(chain, scope, this.access, this.readAhead, backup);
+    return { chain, rows, users: 0, hasFailed: false };
   }
 
   /**
@@ -91,7 +84,7 @@ export class RowCache {
         chain.manifest.revision < revision &&
         revision <= chain.end.revision &&
         !hasFailed &&
-        rows.hasBackup &&
+        rows.backup.isFetched &&
         isWithin(key, rows.scope) &&
         // If the earlier chain has no indexes, searching all its stored changes could cost more
         // than fetching another full backup.
@@ -112,7 +105,8 @@ export class RowCache {
   }
 
   async close(): Promise<void> {
-    for (const { rows } of this.#open.splice(0)) await rows.close();
+    // All at once, because a fetch that they share goes on until the last one closes.
+    await Promise.all(this.#open.splice(0).map(({ rows }) => rows.close()));
     await this.readAhead.close();
   }
 }

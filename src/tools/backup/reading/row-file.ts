@@ -2,9 +2,10 @@ import { join } from 'node:path';
 import { EMPTY_BYTES, type KeyText, keyBytes } from '../../../base/bytes.js';
 import type { FileHandle } from '../../../base/platform/files/fs.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import { lowerBound } from '../../../base/sorted-keys.js';
+import { readFully } from '../../../base/platform/files/sync-file.js';
+import { firstIndex, lowerBound } from '../../../base/sorted-keys.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { StoredChange } from '../../../storage/offline/stored-change.js';
 import { deletionOf, type SourceChange } from '../../files/keys/changes.js';
 
 const PAGE_BYTES = 1024 * 1024;
@@ -16,6 +17,8 @@ const SPARE_PAGES = 8;
 const MAX_KEYS = 10_000_000;
 /** The table of contents grows by this many rows at a time. */
 const BLOCK_ROWS = 4096;
+/** The order of a key's rows is remembered if it has this many. */
+const HOT_ROWS = 16;
 
 /**
  * The columns of the table of contents, which has one line of numbers for each row. `earlier` is
@@ -53,11 +56,16 @@ export class RowFile {
   readonly #keys: KeyText[] = [];
   /** The last row that was added for each key. */
   readonly #lastRows: number[] = [];
+  /** The sorted rows of the keys that have many, as they were when `newest` was the last one added. */
+  readonly #hotKeys = new Map<number, { readonly newest: number; readonly rows: number[] }>();
+  readonly #change = new StoredChange();
+  #scratch: Buffer = EMPTY_BYTES;
   readonly #blocks: Float64Array[] = [];
   readonly #pages: Page[] = [];
   readonly #spare: Buffer[] = [];
   #sorted: readonly KeyText[] = [];
   #file: Promise<FileHandle> | undefined;
+  #handle: FileHandle | undefined;
   #backup: FileHandle | undefined;
   #fileBytes = 0;
   #nextToWrite = MEMORY_PAGES;
@@ -120,7 +128,8 @@ export class RowFile {
       const { memory = EMPTY_BYTES, used } = page;
       page.position = this.#fileBytes;
       this.#fileBytes += used;
-      await (await this.#open()).write([memory.subarray(0, used)], page.position);
+      this.#handle = await this.#open();
+      await this.#handle.write([memory.subarray(0, used)], page.position);
       page.memory = undefined;
       if (memory.length === PAGE_BYTES && this.#spare.length < SPARE_PAGES)
         this.#spare.push(memory);
@@ -141,20 +150,33 @@ export class RowFile {
   }
 
   isDeletion(row: number): boolean {
-    return this.#cell(row, Column.bytes) === 0;
+    return this.lengthOf(row) === 0;
+  }
+
+  /** The size of the encoded KeyValue. */
+  lengthOf(row: number): number {
+    return this.#cell(row, Column.bytes);
   }
 
   /** Returns the last row of a key up to a revision, and its first one after it. */
-  around(key: KeyText, revision: number): { last?: number; next?: number } {
-    const found: { last?: number; next?: number } = {};
-    let [low, high] = [-1, Number.POSITIVE_INFINITY];
-    let row = this.#lastRows[this.#ids.get(key) ?? this.#keys.length] ?? -1;
-    for (; row >= 0; row = this.#cell(row, Column.earlier)) {
-      const at = this.revisionOf(row);
-      if (at <= revision && at > low) [found.last, low] = [row, at];
-      else if (at > revision && at <= high) [found.next, high] = [row, at];
-    }
-    return found;
+  around(key: KeyText, revision: number): { last: number | undefined; next: number | undefined } {
+    const id = this.#ids.get(key);
+    const rows = id === undefined ? [] : this.#rowsOf(id);
+    const after = firstIndex(rows, (row) => this.revisionOf(row) > revision);
+    return { last: rows[after - 1], next: rows[after] };
+  }
+
+  /** Returns the rows of a key by their revisions. Those of one revision are in the order of `add`. */
+  #rowsOf(id: number): readonly number[] {
+    const newest = this.#lastRows[id] as number;
+    const known = this.#hotKeys.get(id);
+    if (known?.newest === newest) return known.rows;
+    const rows = known?.rows ?? [];
+    for (let row = newest; row > (known?.newest ?? -1); row = this.#cell(row, Column.earlier))
+      rows.push(row);
+    rows.sort((a, b) => this.revisionOf(a) - this.revisionOf(b) || a - b);
+    if (rows.length >= HOT_ROWS) this.#hotKeys.set(id, { newest, rows });
+    return rows;
   }
 
   /** Yields the keys that have a row, in order. */
@@ -165,18 +187,25 @@ export class RowFile {
     for (let at = lowerBound(sorted, start); at < sorted.length; at++) yield sorted[at] as KeyText;
   }
 
-  async read(row: number): Promise<SourceChange> {
+  read(row: number): SourceChange {
     if (this.isDeletion(row)) return deletionOf(keyBytes(this.keyOf(row)), this.revisionOf(row));
+    return { isDelete: false, keyValue: this.view(row).keyValue() };
+  }
+
+  /** Returns a put without decoding it. The result is valid until the next read. */
+  view(row: number): StoredChange {
     const page = this.#pages[this.#cell(row, Column.page)];
-    const offset = this.#cell(row, Column.offset);
-    let bytes: Buffer = Buffer.allocUnsafe(this.#cell(row, Column.bytes));
-    if (page?.memory !== undefined) page.memory.copy(bytes, 0, offset);
-    else {
-      const file = page === undefined ? (this.#backup as FileHandle) : await this.#open();
-      const at = (page?.position ?? 0) + offset;
-      bytes = file.readSync?.(at, bytes) ?? (await file.read(at, bytes.length));
+    const [offset, length] = [this.#cell(row, Column.offset), this.lengthOf(row)];
+    if (page?.memory !== undefined) {
+      this.#change.locate(page.memory, offset, offset + length);
+      return this.#change;
     }
-    return { isDelete: false, keyValue: KeyValue.decode(bytes) };
+    if (this.#scratch.length < length) this.#scratch = Buffer.allocUnsafeSlow(2 * length);
+    const { descriptor } = (page === undefined ? this.#backup : this.#handle) as FileHandle;
+    const position = (page?.position ?? 0) + offset;
+    const bytes = readFully(descriptor as number, this.#scratch.subarray(0, length), position);
+    this.#change.locate(bytes, 0, bytes.length);
+    return this.#change;
   }
 
   async close(): Promise<void> {

@@ -7,7 +7,7 @@ import { doubtText, isDoubtful, withoutDoubtful } from '../doubt.js';
 import { KeyTrial } from '../encryption/key-ids.js';
 import { keyText, logPositionOf, problemOf } from '../manifest.js';
 import { storedChains, type UnpackSettings, withTimelines } from '../restore/recovered-snapshot.js';
-import { choiceWarnings } from '../restore/restore-advice.js';
+import { choiceWarnings, wantsEndOfStore } from '../restore/restore-advice.js';
 import { chooseState } from '../restore/state-choice.js';
 import { type Chain, furthestOf } from '../segments/chain.js';
 import { planRecovery } from '../segments/recovery-plan.js';
@@ -187,7 +187,8 @@ export class StoreReader {
   }
 
   /**
-   * Opens the one backup from which a restore would take a state.
+   * Opens the one backup from which a restore would take a state. Returns undefined if the state is
+   * better unpacked as a restore does.
    * @throws ToolError if the store does not have the state
    */
   async openState(state: RecoveryTarget): Promise<OpenState | undefined> {
@@ -195,6 +196,12 @@ export class StoreReader {
     const inventory = this.#targets[0]?.inventory;
     const chains = await storedChains(this.location, this.#targets, state, this.#access);
     if (inventory === undefined) return undefined;
+    if (wantsEndOfStore(inventory, state)) {
+      // A restore refuses a damaged last manifest, and has nothing to add to a last full backup.
+      const newest = furthestOf(chains);
+      const isDamaged = this.#targets.at(-1)?.manifest instanceof Error;
+      if (isDamaged || newest?.end.revision === newest?.manifest.revision) return undefined;
+    }
     const request = { ...this.#access, location: this.location, inventory, state };
     const { manifest, revision } = await chooseState(chains, request);
     const chosen = chains.find((chain) => chain.manifest === manifest) as Chain;

@@ -32,6 +32,7 @@ import { clustersOf } from '../timelines/clusters.js';
 import { withFinishedComparisons } from '../timelines/continuity.js';
 import { numberedTimeline, type StoreTimeline, timelinesOf, timelineWith } from '../timelines.js';
 import { gardenerFile, unreadDeltas } from '../unpacking/gardener-files.js';
+import { type SharedSnapshot, unpackOnce } from '../unpacking/shared-snapshot.js';
 import { unpackBackup } from '../unpacking/unpack.js';
 import { isDataDirectory, snapshotDataDirectory } from './data-directory-snapshot.js';
 import { usersShortfalls } from './known-users.js';
@@ -83,6 +84,10 @@ export interface UnpackSettings extends OperationOptions {
   readonly keys?: DecryptionKeys | undefined;
   /** Size limit of a snapshot without a manifest. */
   readonly maxBytes?: number | undefined;
+  /** Set if the command opens a store twice, and only reads what it unpacks. */
+  readonly shared?: SharedSnapshot | undefined;
+  /** Set if the caller reads no key. A state that has to be rebuilt then lacks them. */
+  readonly omitsKeys?: boolean | undefined;
   /** Set by a restore. A refusal repeats them with the flag for each choice. */
   readonly restoreWords?: RestoreWords | undefined;
   /** Gets lines for the user: warnings, and which backup was chosen. */
@@ -371,14 +376,17 @@ const NO_MANIFEST = {
 /** Unpacks the snapshot of a backup, and returns its path. */
 async function unpack(target: BackupTarget, options: UnpackOptions): Promise<string> {
   const { store, name, file, manifest } = target;
-  const { keys, maxBytes, directory, keptDirectory } = options;
+  const { keys, maxBytes, directory, keptDirectory, shared } = options;
   const path = join(keptDirectory ?? directory, UNPACKED);
   const isKept = keptDirectory !== undefined;
   const places = { path, isKept, temporaryPrefix: join(directory, 'layer') };
   try {
     if (manifest instanceof Error) throw manifest.refusal ?? new BackupDamage(manifest.message);
     const backup = { fs: nodeFs, store, file, manifest, keys, maxBytes, ...places };
-    await runStep('unpacking', options, (onProgress) => unpackBackup({ ...backup, onProgress }));
+    const write = () =>
+      runStep('unpacking', options, (onProgress) => unpackBackup({ ...backup, onProgress }));
+    if (shared === undefined || isKept) await write();
+    else await unpackOnce(shared, { location: store.locate(file), path, directory }, write);
     return path;
   } catch (error) {
     if (isSystemError(error) && error.code === 'ENOSPC')
@@ -413,11 +421,21 @@ async function rebuild(
   snapshot: string,
   options: UnpackOptions,
 ): Promise<string> {
-  const { keys, directory, keptDirectory, signal } = options;
+  const { keys, directory, keptDirectory, omitsKeys, signal } = options;
   const path = join(keptDirectory ?? directory, REBUILT);
   try {
     await runStep('adding later changes', options, (onProgress) =>
-      rebuildDatabase({ ...plan, fs: nodeFs, store, keys, snapshot, path, onProgress, signal }),
+      rebuildDatabase({
+        ...plan,
+        fs: nodeFs,
+        store,
+        keys,
+        snapshot,
+        path,
+        omitsKeys,
+        onProgress,
+        signal,
+      }),
     );
   } catch (error) {
     if (!(error instanceof SegmentDamage || error instanceof SegmentRefusal)) throw error;

@@ -23,6 +23,8 @@ export interface RebuildOptions extends RecoveryPlan {
   readonly snapshot: string;
   /** Path of the new file, which is written in the snapshot format. */
   readonly path: string;
+  /** Whether the bucket `key` gets only its last row, which tells the revision. Default: false. */
+  readonly omitsKeys?: boolean | undefined;
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -69,7 +71,8 @@ class Rebuilding {
   async *#rowsOf(name: string): AsyncGenerator<readonly Row[]> {
     const bucket = await findBucket(this.#database, name);
     const stored = bucket?.rows({ visit: this.#visit }) ?? noRows();
-    if (name === 'key') yield* this.#keyRows(stored);
+    if (name === 'key' && this.#options.omitsKeys) yield await lastRowOf(this.#keyRows(stored));
+    else if (name === 'key') yield* this.#keyRows(stored);
     else if (name === 'lease') yield await this.#leases.rows(stored);
     else yield* stored;
   }
@@ -100,6 +103,12 @@ class Rebuilding {
     for (const row of rows) this.#leases.addKey(row);
     return rows;
   }
+}
+
+async function lastRowOf(batches: AsyncIterable<readonly Row[]>): Promise<readonly Row[]> {
+  let last: readonly Row[] = [];
+  for await (const rows of batches) if (rows.length > 0) last = rows.slice(-1);
+  return last;
 }
 
 async function* noRows(): AsyncGenerator<readonly Row[]> {}

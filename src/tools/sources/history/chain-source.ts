@@ -8,8 +8,7 @@ import {
   type KeyLookup,
   type KeyPage,
   type KeySource,
-  keyPages,
-  lookUpByKey,
+  PAGE_BYTES,
   type PageRequest,
   type SourceChange,
   type SourceIdentity,
@@ -38,29 +37,28 @@ export class ChainSource implements KeySource {
     return { clusterId: BigInt(`0x${clusterId}`), members: [BigInt(`0x${memberId}`)], position };
   }
 
-  async page(request: PageRequest): Promise<KeyPage> {
-    const { range, revision = this.#reader.lastRevision } = request;
-    const { keyValues, next } = await this.#reader.page(boundsOf(range), revision, request);
-    return { revision, keyValues, rest: next && { ...range, key: next } };
+  async page({ range, sizesOnly, ...request }: PageRequest): Promise<KeyPage> {
+    const { revision = this.#reader.lastRevision } = request;
+    const keysOnly = request.keysOnly || sizesOnly;
+    const wanted = { ...request, bounds: boundsOf(range), revision, keysOnly };
+    const { next, ...page } = await this.#reader.page(wanted);
+    return { ...page, revision, rest: next && { ...range, key: next } };
   }
 
-  async count(range: SourceRange, revision?: number): Promise<number> {
-    let count = 0;
-    for await (const { keyValues } of keyPages(this, { range, revision, keysOnly: true }))
-      count += keyValues.length;
-    return count;
+  count(range: SourceRange, revision: number = this.#reader.lastRevision): Promise<number> {
+    return this.#reader.count({ bounds: boundsOf(range), revision });
   }
 
-  /** Reads one key at a time, because the search for each prepares that for the next. */
   lookUp(lookups: readonly KeyLookup[]): Promise<(KeyValue | undefined)[]> {
-    return lookUpByKey(this, lookups, 1);
+    return this.#reader.lookUp(lookups, PAGE_BYTES);
   }
 
   async *changes(request: ChangesRequest): AsyncGenerator<SourceChange[]> {
     const { current, compacted } = await this.revisions();
     const span = { from: Math.max(request.from ?? 0, compacted + 1), to: request.to ?? current };
-    const { range, keyFilter, onStoredBytes } = request;
+    const { range, keyFilter, filter, onStoredBytes } = request;
     yield* this.#reader.changes({ ...boundsOf(range), keyFilter }, span, {
+      filter,
       onStoredBytes,
       estimateTimes: (leaseTimes) => {
         const chronology = new Chronology([leaseTimes], this.#reader.backup.revision);

@@ -254,7 +254,7 @@ export class JoinedHistory implements JoinedSource {
     if (first === undefined) return [];
     const { live, all } = this.#known;
     const liveFirst = live?.first ?? Number.POSITIVE_INFINITY;
-    const isInFile = live === undefined && extentAt(all, first.revision)?.kind === 'database';
+    const isInFile = live === undefined && (extentAt(all, first.revision)?.kind ?? 'log') !== 'log';
     // Other keys may be found without a backup, or be unknown to a log, see `page`.
     if (!first.isListed && first.revision < liveFirst && !isInFile)
       return lookUpByKey(this, lookups, 1);

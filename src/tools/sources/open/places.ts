@@ -27,7 +27,7 @@ export async function extentsOfStore(
 }
 
 /**
- * Opens a past state of a store for reading one key, as `get KEY --time T --from STORE` does.
+ * Opens a state of a store for reading one key, as `get KEY --from STORE` does.
  *
  * It chooses the same backup and revision as a restore would, but looks the key up with the
  * indexes, and rebuilds no database. It returns undefined if a file that the key needs cannot be
