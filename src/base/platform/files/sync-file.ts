@@ -51,5 +51,5 @@ export function readFully(descriptor: number, bytes: Buffer, position: number): 
     if (count === 0) break;
     got += count;
   }
-  return bytes.subarray(0, got);
+  return got === bytes.length ? bytes : bytes.subarray(0, got);
 }

@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto';
-import { readSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FileHandle } from '../../../../base/platform/files/fs.js';
 import { nodeFs } from '../../../../base/platform/files/node-fs.js';
@@ -46,6 +45,7 @@ export class RowTable {
   #spare: DataView | undefined;
   #file: FileHandle | undefined;
   readonly #window = new DataView(new ArrayBuffer(WINDOW_ROWS * RECORD_BYTES));
+  readonly #windowBytes = Buffer.from(this.#window.buffer);
   #windowStart = NO_ROW;
   /** Where the record of the selected row is. */
   #view: DataView = this.#window;
@@ -106,10 +106,9 @@ export class RowTable {
 
   #loadWindow(start: number): void {
     if (start === this.#windowStart) return;
-    const { byteLength } = this.#window;
-    const { descriptor, path } = this.#file as Required<FileHandle>;
-    if (readSync(descriptor, this.#window, 0, byteLength, start * RECORD_BYTES) < byteLength)
-      throw new Error(`the temporary file ${path} was cut off`);
+    const file = this.#file as Required<FileHandle>;
+    if (file.readSync(start * RECORD_BYTES, this.#windowBytes).length < this.#windowBytes.length)
+      throw new Error(`the temporary file ${file.path} was cut off`);
     this.#windowStart = start;
   }
 
