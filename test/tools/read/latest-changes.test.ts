@@ -74,3 +74,9 @@ it('still reports a start that is compacted, but does not read back to any other
   expect(await latestOf(steps, 51)).toMatchObject({ shortfalls: ['lost-changes'] });
   expect(await latestOf(steps, 52)).toMatchObject({ shortfalls: [], decoded: 250 });
 });
+
+it('reads a window of large values a second time instead of holding it', async () => {
+  const large = Array.from({ length: 200 }, (_, at) => put('a/large', `${at}`.padEnd(100_000)));
+  const { decoded, summary } = await latestOf([...puts(1000, 'a/'), ...large]);
+  expect(decoded).toBe(2 * summary.count);
+});
