@@ -1,9 +1,10 @@
 import { isUtf8 } from 'node:buffer';
+import { startsWith } from '../../../base/bytes.js';
 import { addTo } from '../../../base/maps.js';
 import type { ConditionalWrite } from '../../../client/bulk-write.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
-import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
+import { type DecodeOptions, decodeValue, PROTOBUF_MAGIC } from '../../decoding/decode-value.js';
 import { parseObjectKey } from '../../decoding/object-key.js';
 import { RangeProbe } from '../../sources/range-probe.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from '../../sources/source.js';
@@ -95,7 +96,7 @@ export class RegistryWrites {
     const found = new Map<Registry, StoredObject[]>();
     for (const keyValue of keyValues) {
       const { key, value, lease } = keyValue;
-      if (lease !== 0n || !isUtf8(key) || decodeValue(key, value) === undefined) continue;
+      if (lease !== 0n || !isUtf8(key) || !isObjectValue(key, value)) continue;
       const registry = await this.#registryOf(key.toString());
       const object = registry?.objectOf(keyValue, this.#settings.past.revision);
       if (!registry || !object || this.taken.get(registry)?.get(object.path)) continue;
@@ -122,7 +123,7 @@ export class RegistryWrites {
 
   #isKubernetes({ key, content }: ConditionalWrite): boolean {
     if (content === undefined || (content.lease !== 0n && this.#settings.keepsLeased)) return false;
-    return decodeValue(key, content.value) !== undefined && isUtf8(key);
+    return isObjectValue(key, content.value) && isUtf8(key);
   }
 
   /**
@@ -164,4 +165,9 @@ export class RegistryWrites {
       throw error;
     }
   }
+}
+
+/** Most objects are protobuf, which is known by its first bytes without decoding it. */
+function isObjectValue(key: Buffer, value: Buffer): boolean {
+  return startsWith(value, PROTOBUF_MAGIC) || decodeValue(key, value) !== undefined;
 }

@@ -45,7 +45,7 @@ export class Registry {
   /** The custom resources by revision and group. */
   readonly #definitions = new Map<string, Promise<Resource[]>>();
   /** A plan reads an object several times, and decoding takes far longer than hashing. */
-  readonly #facts = new Map<string, Omit<StoredObject, 'keyValue' | 'revision'>>();
+  readonly #facts = new Map<string, Omit<StoredObject, 'keyValue'>>();
 
   constructor(source: KeySource, prefix: string, options: DecodeOptions) {
     this.source = source;
@@ -65,13 +65,14 @@ export class Registry {
 
   #objectOf(id: ObjectKey, keyValue: KeyValue, revision: number): StoredObject {
     const name = hashOf(keyValue.value) + keyText(keyValue.key);
-    const known = this.#facts.get(name);
-    if (known !== undefined) return { ...known, keyValue, revision };
-    const object = storedObject(id, keyValue, revision, this.options);
-    const { keyValue: _, revision: __, ...facts } = object;
-    // A text that was cut out of a value would keep the whole value in memory.
-    if (this.#facts.size < MAX_KNOWN_VALUES) this.#facts.set(name, structuredClone(facts));
-    return object;
+    let facts = this.#facts.get(name);
+    if (facts === undefined) {
+      const { keyValue: _, ...decoded } = storedObject(id, keyValue, revision, this.options);
+      // A text that was cut out of a value would keep the whole value in memory.
+      facts = structuredClone(decoded);
+      if (this.#facts.size < MAX_KNOWN_VALUES) this.#facts.set(name, facts);
+    }
+    return { ...facts, keyValue, revision };
   }
 
   /** @param revision default: the current one */
