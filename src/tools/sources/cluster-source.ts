@@ -12,6 +12,7 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { PastAccess } from '../past/past-access.js';
 import { PastReader } from '../past/past-reader.js';
 import type { CountingSource, RunningSource } from './abilities.js';
+import { ClusterLookups } from './cluster-lookups.js';
 import type { WitnessMemory } from './lease-renewals.js';
 import {
   ALL_KEYS,
@@ -19,7 +20,6 @@ import {
   changesOf,
   type KeyLookup,
   type KeyPage,
-  lookUpByKey,
   type PageRequest,
   pageOfResponse,
   type RevisionSpan,
@@ -39,8 +39,6 @@ import {
 const SILENT_CALLS = 3;
 /** How long such a watch may send nothing if ordinary calls have no timeout. */
 const DEFAULT_SILENCE_MILLIS = 15_000;
-/** Keys that are read at the same time, which costs a cluster a fraction of asking in turn. */
-const CONCURRENT_READS = 32;
 
 export interface ClusterSourceOptions extends OperationOptions, Pick<PastAccess, 'onNotice'> {
   readonly client: Client;
@@ -69,6 +67,7 @@ export class ClusterSource implements CountingSource, RunningSource {
   readonly #callOptions: () => CallOptions;
   readonly #scope: SourceRange;
   readonly #serializable: boolean;
+  readonly #lookups = new ClusterLookups(this);
   readonly #access: PastAccess;
   readonly #past: PastReader;
   readonly #leases: WitnessMemory = { witnesses: new Map() };
@@ -119,7 +118,7 @@ export class ClusterSource implements CountingSource, RunningSource {
   }
 
   lookUp(lookups: readonly KeyLookup[]): Promise<(KeyValue | undefined)[]> {
-    return lookUpByKey(this, lookups, CONCURRENT_READS);
+    return this.#lookups.lookUp(lookups);
   }
 
   async identity(): Promise<SourceIdentity> {

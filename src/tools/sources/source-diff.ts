@@ -11,10 +11,11 @@ import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { extendTo, isRunning, sourceAt } from './abilities.js';
 import { GapError, gapAround } from './gaps.js';
+import { RangeProbe } from './range-probe.js';
 import {
   eachKey,
   type KeySource,
-  keyAt,
+  keysAt,
   PAGE_BYTES,
   type SourceRange,
   withValues,
@@ -68,7 +69,7 @@ export async function* sourceDifferences(
   // A log says that a key may be missing only if it is listed, not if it is looked up.
   const listed = isOneCluster || range.rangeEnd.length > 0 ? range : rangeOfOne(range.key);
   const keysOf = ({ source, revision }: SourceState): AsyncIterable<KeyValue> =>
-    eachKey(source, { range: listed, revision, keysOnly: isOneCluster });
+    eachKey(new RangeProbe(source, listed), { range: listed, revision, keysOnly: isOneCluster });
   // Without the values, only the revisions can show that a key is unchanged.
   const pairs = joinKeys(keysOf(before), keysOf(after), isOneCluster ? 'revisions' : equality);
   for await (const batch of inBatches(pairs, isOneCluster ? BATCH_UNKNOWN : BATCH_KEYS, signal)) {
@@ -132,17 +133,18 @@ async function* differencesAmong(
   equality: Equality,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<ContentDifference[]> {
-  const compare = async (text: KeyText): Promise<ContentDifference[]> => {
-    const key = keyBytes(text);
-    const reads = states.map(({ source, revision }) => keyAt(source, key, revision));
-    const [before, after] = await Promise.all(reads);
-    const differs = before && after ? differenceOf(before, after, equality) : (before ?? after);
-    const kind = before && after ? 'changed' : before ? 'removed' : 'added';
-    return differs ? [{ kind, key, before, after }] : [];
-  };
-  for (let at = 0; at < keys.length; at += BATCH_UNKNOWN) {
-    signal?.throwIfAborted();
-    yield (await Promise.all(keys.slice(at, at + BATCH_UNKNOWN).map(compare))).flat();
+  const [earlier, later] = states;
+  const lookups = keys.map((key) => ({ key: keyBytes(key), revision: earlier.revision }));
+  for await (const olds of keysAt(earlier.source, lookups)) {
+    const again = olds.map(([{ key }, before]) => ({ key, revision: later.revision, before }));
+    for await (const found of keysAt(later.source, again)) {
+      signal?.throwIfAborted();
+      yield found.flatMap(([{ key, before }, after]): ContentDifference[] => {
+        const differs = before && after ? differenceOf(before, after, equality) : (before ?? after);
+        const kind = before && after ? 'changed' : before ? 'removed' : 'added';
+        return differs ? [{ kind, key, before, after }] : [];
+      });
+    }
   }
 }
 

@@ -1,6 +1,5 @@
 import { keyBytes, keyText } from '../../base/bytes.js';
 import { mapInParallel } from '../../base/chunks.js';
-import { FROM_KEY_END } from '../../base/key-range.js';
 import { addTo } from '../../base/maps.js';
 import type { Shortfall } from '../../base/shortfall.js';
 import { shownKey } from '../../base/shown-key.js';
@@ -24,15 +23,9 @@ import {
   isSecretOrConfigMap,
   type StoredObject,
 } from '../kubernetes/objects/stored-object.js';
-import { extendTo, isJoined, partsIn } from '../sources/abilities.js';
+import { extendTo, isJoined } from '../sources/abilities.js';
 import { lossesIn, requireStates, spanText } from '../sources/gaps.js';
-import {
-  type KeyLookup,
-  type KeySource,
-  keyAt,
-  keysAt,
-  type SourceRevisions,
-} from '../sources/source.js';
+import { type KeySource, keyAt, keysAt, type SourceRevisions } from '../sources/source.js';
 import { type JudgeOptions, KeyJudge, type KeySides } from './judge-key.js';
 import {
   type ChosenChanges,
@@ -55,8 +48,6 @@ import {
 const BATCH_KEYS = 64;
 /** Number of keys that are judged at the same time. One that has changed again takes further reads. */
 const CONCURRENT_JUDGEMENTS = 8;
-/** If this many keys are wanted at the same revision, they are first read as one range. */
-const MIN_RANGE_KEYS = 8;
 const UNVALIDATED = 'no API server has validated the merged object; --kubeconfig does that';
 
 export interface RevertOptions extends ChosenChanges, JudgeOptions {
@@ -440,43 +431,11 @@ async function readKeys(
   source: KeySource,
   wanted: readonly (readonly [key: string, revision: number])[],
 ): Promise<Map<string, KeyValue | undefined>> {
-  const byRevision = new Map<number, string[]>();
-  for (const [key, revision] of wanted) addTo(byRevision, revision, key);
+  const lookups = wanted.map(([key, revision]) => ({ key: keyBytes(key), revision }));
+  // The keys of one revision are kept in one place, and a cluster reads neighbours as a range.
+  lookups.sort((a, b) => a.revision - b.revision);
   const found = new Map<string, KeyValue | undefined>();
-  const unread = await Promise.all(
-    [...byRevision].map(async ([revision, keys]): Promise<KeyLookup[]> => {
-      const rest = await readAsRange(source, keys, revision, found);
-      return rest.map((key) => ({ key: keyBytes(key), revision }));
-    }),
-  );
-  // A batch of lookups ends where the next revision is kept in another place.
-  const lookups = unread.flat().sort((a, b) => a.revision - b.revision);
   for await (const some of keysAt(source, lookups))
     for (const [{ key }, keyValue] of some) found.set(keyText(key), keyValue);
   return found;
-}
-
-/**
- * Adds sorted keys to `found` with one request for the range from the first to the last, where that
- * pays. Returns the keys that still have to be looked up.
- */
-async function readAsRange(
-  source: KeySource,
-  keys: readonly string[],
-  revision: number,
-  found: Map<string, KeyValue | undefined>,
-): Promise<readonly string[]> {
-  // Revisions that come from backups or a log are not read by range. In backups, single keys are
-  // found faster than a range. And if a log does not know the value of a key, it silently omits the
-  // key from a range, whereas reading that key alone fails, as it should.
-  const isStored = partsIn(source, revision + 1, revision + 1)[0]?.isLive === false;
-  if (keys.length < MIN_RANGE_KEYS || isStored) return keys;
-  const rangeEnd = Buffer.concat([keyBytes(keys.at(-1) ?? ''), FROM_KEY_END]);
-  const range = { key: keyBytes(keys[0] ?? ''), rangeEnd };
-  const { keyValues, rest } = await source.page({ range, revision, limit: keys.length });
-  for (const keyValue of keyValues) {
-    if (keys.includes(keyText(keyValue.key))) found.set(keyText(keyValue.key), keyValue);
-  }
-  // Other keys in the range may have filled the page before it reached the last wanted ones.
-  return rest === undefined ? [] : keys.filter((key) => key >= keyText(rest.key));
 }
