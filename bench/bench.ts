@@ -5,6 +5,7 @@ import { ageingFigures } from './ageing/ageing-bench.js';
 import { BackupBench } from './backup/backup-bench.js';
 import { includedFilesFigures } from './backup/included-files-bench.js';
 import { WindowBench } from './backup/window-bench.js';
+import { breadthFigures } from './breadth/breadth-bench.js';
 import { ClusterBench } from './cluster/cluster-bench.js';
 import {
   replayFigures,
@@ -63,6 +64,8 @@ export interface BenchPrograms {
   readonly ourProgram: string;
   /** The directory with our etcdctl, etcdutl and etcdkit. */
   readonly ourTools: string;
+  /** The script that calls a function of `etcdkit/tools`. */
+  readonly libraryCall: string;
   /** The script that measures the heap of one of our programs from within. */
   readonly heapProbe: string;
 }
@@ -162,6 +165,11 @@ export class Bench {
       figures.push(...(await pastFigures(this.#parts)));
     if (only.includes('footprint')) figures.push(...(await footprintFigures(this.#parts)));
     if (only.includes('questions')) figures.push(...(await questionFigures(this.#parts)));
+    if (only.includes('breadth')) {
+      const { libraryCall, ourTools } = this.#programs;
+      const library = [process.execPath, libraryCall, dirname(ourTools)];
+      figures.push(...(await breadthFigures(this.#parts, library)));
+    }
     if (only.includes('find')) figures.push(...(await findFigures(this.#parts)));
     if (only.includes('prometheus')) figures.push(...(await prometheusFigures(this.#parts)));
     if (only.includes('server-log')) figures.push(...(await serverLogFigures(this.#parts)));

@@ -27,7 +27,9 @@ export async function main(args: readonly string[], programs: BenchPrograms): Pr
   }
   try {
     const figures = await bench.run();
-    console.log(ratioTable(figures));
+    // The workload `breadth` has printed its own table.
+    const listed = figures.filter(({ workload }) => workload !== 'breadth');
+    if (listed.length > 0) console.log(ratioTable(listed));
     console.log(detailTable(figures));
     if (options.jsonFile !== undefined) writeJson(options.jsonFile, options, figures);
     if (options.profileDirectory !== undefined) writeSummaries(options.profileDirectory, options);

@@ -13,6 +13,7 @@ await build({
   entryPoints: {
     main: `${root}bench/main.ts`,
     child: `${root}bench/load/child.ts`,
+    'library-call': `${root}bench/breadth/library-call.ts`,
     ...(isProfiled ? { server: `${root}bench/profiling/profiled-server.ts` } : {}),
   },
   outdir,
@@ -27,6 +28,7 @@ await build({
 const { main } = await import(`${outdir}/main.mjs`);
 process.exitCode = await main(process.argv.slice(2), {
   loadProgram: `${outdir}/child.mjs`,
+  libraryCall: `${outdir}/library-call.mjs`,
   ourTools: `${root}bin`,
   heapProbe: `${root}bench/ageing/probe.cjs`,
   ourProgram: isProfiled ? `${outdir}/server.mjs` : `${root}bin/etcd.js`,

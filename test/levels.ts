@@ -48,7 +48,8 @@ export const FULL_RUN_ONLY: readonly string[] = [
 
   // Tools for developers, and tests of the tests.
   'test/repository/{audit,full-run}.slow.test.ts',
-  'test/{bench/run,sim/bugs,sim/shrink,support/aged-directory}.slow.test.ts',
+  'test/{sim/bugs,sim/shrink,support/aged-directory}.slow.test.ts',
+  'test/bench/{breadth,run,shell}.slow.test.ts',
 ];
 
 export interface Level {

@@ -5,6 +5,12 @@ import { WORKLOAD_NAMES, type WorkloadName } from '../server/workloads.js';
 
 export type ServerKind = 'ours' | 'etcd';
 
+/** A command that passes one of these is cut off. */
+export interface Limits {
+  readonly cpuSeconds: number;
+  readonly mebibytes: number;
+}
+
 export interface BenchOptions {
   readonly only: readonly WorkloadName[];
   readonly servers: readonly ServerKind[];
@@ -37,6 +43,7 @@ export interface BenchOptions {
   readonly shapes: readonly ShapeName[] | undefined;
   /** Where generated data stays for the next run; undefined if it is removed. */
   readonly keptDirectory: string | undefined;
+  readonly limits: Limits;
   /** Length of the workload `ageing`. */
   readonly minutes: number;
   readonly warmUpMinutes: number;
@@ -54,8 +61,8 @@ export const USAGE = `npm run bench -- [options]
 Measures this server and a real etcd side by side, with the same load, on the same disk.
 
   --only LIST      workloads: ${WORKLOAD_NAMES.join(',')}
-                   Default: all but ageing, everyday, footprint, large, light-load, list,
-                   questions, stalled-snapshot, steady; apiserver only with Kubernetes in
+                   Default: all but ageing, breadth, everyday, footprint, large, light-load,
+                   list, questions, stalled-snapshot, steady; apiserver only with Kubernetes in
                    $ETCDKIT_KUBERNETES_BIN_DIR; go-client only with --benchmark
   --server WHICH   ours, etcd or both (default both; with --profile: ours)
   --seconds N      measured time of one run (default 4)
@@ -72,10 +79,13 @@ Measures this server and a real etcd side by side, with the same load, on the sa
                    (default 200)
   --rounds N       rounds of changes for apiserver (default 15)
   --objects N      keys, and uncompacted revisions, for footprint (default 15000)
-  --rows PATTERN   rows of footprint and questions, such as 'history|revert' (default: all)
-  --size N         megabytes of data for questions (default 300)
-  --shapes LIST    of ${SHAPE_NAMES.join(',')} (default mixed,flat,large)
+  --rows PATTERN   rows of breadth, footprint and questions, such as 'history|revert' (default: all)
+  --size N         megabytes of data for breadth and questions (default 300)
+  --shapes LIST    of ${SHAPE_NAMES.join(',')} (default: mixed for breadth, and
+                   mixed,flat,large for questions)
   --keep DIR       keep that data in DIR, and use what an earlier run has left there
+  --max-cpu N      CPU seconds after which breadth cuts a command off (default 20)
+  --max-memory N   the same for its MiB of memory (default 3000)
   --minutes N      length of ageing, at least 4 (default 30)
   --warm-up N      minutes of the same load before that (default: as many as --minutes)
   --interpreted    age our programs without V8's compilers, whose code can hide a small leak
@@ -111,6 +121,8 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
       size: { type: 'string', default: '300' },
       shapes: { type: 'string' },
       keep: { type: 'string' },
+      'max-cpu': { type: 'string', default: '20' },
+      'max-memory': { type: 'string', default: '3000' },
       'warm-up': { type: 'string' },
       interpreted: { type: 'boolean', default: false },
       minutes: { type: 'string', default: '30' },
@@ -140,6 +152,10 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
     size: positive('size', values.size),
     shapes: values.shapes?.split(',').map(shapeOf),
     keptDirectory: values.keep,
+    limits: {
+      cpuSeconds: positive('max-cpu', values['max-cpu']),
+      mebibytes: positive('max-memory', values['max-memory']),
+    },
     warmUpMinutes: positive('warm-up', values['warm-up'] ?? values.minutes),
     isInterpreted: values.interpreted,
     minutes: positive('minutes', values.minutes),
@@ -153,6 +169,7 @@ function workloadsOf(list: string | undefined, hasBenchmark: boolean): readonly 
   if (list === undefined) {
     const left: WorkloadName[] = [
       'ageing',
+      'breadth',
       'everyday',
       'footprint',
       'large',

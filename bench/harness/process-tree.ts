@@ -22,14 +22,24 @@ export function cpuSecondsOfTree(pid: Pid): number {
 }
 
 /**
- * Signals the descendants of a process that have no children. Their parents live on to wait for
+ * Kills the descendants of a process that have no children. Their parents live on to wait for
  * them, so their CPU time is not lost.
  */
-export function signalLeaves(pid: Pid, signal: NodeJS.Signals): void {
+export function killLeaves(pid: Pid): void {
   for (const child of childrenOf(pid)) {
-    if (childrenOf(child).length > 0) signalLeaves(child, signal);
-    else unlessEnded(() => process.kill(child, signal));
+    if (childrenOf(child).length > 0) killLeaves(child);
+    else unlessEnded(() => process.kill(child, 'SIGKILL'));
   }
+}
+
+export function killTree(pid: Pid): void {
+  const children = childrenOf(pid);
+  if (pid !== undefined) unlessEnded(() => process.kill(pid, 'SIGKILL'));
+  for (const child of children) killTree(child);
+}
+
+export function terminateChildren(pid: Pid): void {
+  for (const child of childrenOf(pid)) unlessEnded(() => process.kill(child, 'SIGTERM'));
 }
 
 function childrenOf(pid: Pid): number[] {

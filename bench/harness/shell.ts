@@ -1,9 +1,17 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Readable } from 'node:stream';
+import { errorMessage } from '../../src/base/errors.js';
 import { shellWord } from '../../src/base/shell-word.js';
+import type { Limits } from './options.js';
 import type { BenchParts } from './parts.js';
-import { cpuSecondsOfTree, peakOf, signalLeaves } from './process-tree.js';
+import {
+  cpuSecondsOfTree,
+  killLeaves,
+  killTree,
+  peakOf,
+  terminateChildren,
+} from './process-tree.js';
 import { MEBIBYTE } from './rounds.js';
 import type { ToolRun } from './tool-process.js';
 
@@ -11,11 +19,6 @@ const POLL_MILLIS = 10;
 const TAIL = 1000;
 /** A command that waits for something is cut off after this multiple of the CPU limit. */
 const WALL_FACTOR = 5;
-
-export interface Limits {
-  readonly cpuSeconds: number;
-  readonly mebibytes: number;
-}
 
 export interface ShellRun extends ToolRun {
   /** User and system time of all processes of the command. */
@@ -59,8 +62,13 @@ export class Shell {
   readonly #directory: string;
   readonly #environment: NodeJS.ProcessEnv;
 
-  constructor(parts: BenchParts, directory: string) {
-    this.#functions = toolFunctions(parts);
+  /** @param functions further definitions of shell functions */
+  constructor(
+    parts: Pick<BenchParts, 'tool' | 'directory'>,
+    directory: string,
+    functions: string = '',
+  ) {
+    this.#functions = `${toolFunctions(parts)}\n${functions}`;
     this.#directory = directory;
     // Nothing is inherited that could name a cluster, a login or a context of the user.
     this.#environment = {
@@ -89,14 +97,14 @@ export class Shell {
     });
     const streams = child.stdio.slice(1) as [Readable, Readable, Readable];
     const [output, errors, times] = [tailOf(streams[0]), tailOf(streams[1]), tailOf(streams[2])];
-    const kill = (): void => signalLeaves(child.pid, 'SIGKILL');
+    const kill = (): void => killTree(child.pid);
     const seconds = (): number => (performance.now() - started) / 1000;
     let peak = 0;
     let cutOff: ShellRun['cutOff'];
     const timer = setInterval(() => {
       peak = Math.max(peak, peakOf(child.pid));
       cutOff ??= limits && passedLimit(limits, cpuSecondsOfTree(child.pid), peak, seconds());
-      if (cutOff !== undefined) kill();
+      if (cutOff !== undefined) killLeaves(child.pid);
     }, POLL_MILLIS);
     process.on('exit', kill);
     const closed = once(child, 'close').finally(() => {
@@ -104,13 +112,12 @@ export class Shell {
       process.off('exit', kill);
     });
     const stopped = until?.(streams[0]).finally(() => {
-      streams[0].resume();
-      if (child.exitCode === null) signalLeaves(child.pid, 'SIGTERM');
+      if (child.exitCode === null) terminateChildren(child.pid);
     });
     const [, waited] = await Promise.allSettled([closed, stopped]);
     const [code] = await closed;
     if (waited.status === 'rejected' && cutOff === undefined) {
-      throw new Error(`${waited.reason}\n${errors()}`);
+      throw new Error(`${errorMessage(waited.reason)}\n${errors()}`);
     }
     const cpuSeconds = childSecondsOf(times());
     return {
@@ -123,6 +130,26 @@ export class Shell {
       errors: errors(),
     };
   }
+}
+
+/**
+ * Waits until a command prints some text, and rejects if it ends before that.
+ * @returns the latest output, which contains the text
+ */
+export function printed(output: Readable, text: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    let seen = '';
+    const read = (chunk: Buffer): void => {
+      seen = seen.slice(-TAIL) + chunk.toString('latin1');
+      if (!seen.includes(text)) return;
+      output.off('data', read);
+      resolve(seen);
+    };
+    const fail = (): void =>
+      reject(new Error(`it ended before it printed ${JSON.stringify(text)}`));
+    if (output.readableEnded) fail();
+    output.on('data', read).once('end', fail);
+  });
 }
 
 function passedLimit(limits: Limits, cpu: number, peak: number, wall: number): ShellRun['cutOff'] {

@@ -57,6 +57,7 @@ export const WORKLOAD_NAMES = [
   'fortnight',
   'footprint',
   'questions',
+  'breadth',
   'large',
   'light-load',
   'stalled-snapshot',
