@@ -16,7 +16,7 @@ import { eachKey, keyPages, withValues } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
 
 /** The fields of a response that follow its keys. */
-export type RangeEnd = Pick<RangeResponse, 'count' | 'more'>;
+type RangeEnd = Pick<RangeResponse, 'count' | 'more'>;
 
 /** The keys of a response in batches, which may be empty, and then its end. */
 export type RangeBatches = AsyncGenerator<readonly KeyValue[], RangeEnd>;

@@ -87,6 +87,7 @@ export function rangeQuestion(options: RangeQuestionOptions): Question<RangePart
       // A cluster may compact the revision while a slow reader of the output holds up the listing.
       const partBytes = isLive ? Number.POSITIVE_INFINITY : PART_BYTES;
       for await (const part of inParts(served?.header ?? header, batches, partBytes)) {
+        if (part.isFirst && !part.isLast) await source.holdStates?.();
         yield part;
         for (const keyValue of part.response.kvs) doubts.onListed(keyValue);
       }

@@ -184,6 +184,10 @@ export class DatabaseSource implements UnsortedSource {
     yield clocks.evidence();
   }
 
+  holdStates(): Promise<void> {
+    return this.#database.leaveRunningServer();
+  }
+
   liftScope(): void {
     const all = boundsOf(ALL_KEYS);
     if (this.#scope.start <= all.start && this.#scope.end === undefined) return;

@@ -254,6 +254,10 @@ export class LogSource implements LoggedSource, UnsortedSource {
     return (await this.#leases).get(id);
   }
 
+  async holdStates(): Promise<void> {
+    await this.database?.holdStates();
+  }
+
   liftScope(): void {
     this.database?.liftScope();
     if (this.#scope === ALL_KEYS) return;

@@ -1,7 +1,8 @@
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { requireRoom } from '../../base/platform/files/room.js';
+import { requireRoom, shortageFor } from '../../base/platform/files/room.js';
 import { withOpenFile } from '../../base/platform/files/whole-file.js';
+import { isFileLocked } from '../../base/platform/locks/kernel-locks.js';
 import { fileChunks } from '../../storage/file-chunks.js';
 import {
   type Database,
@@ -161,6 +162,19 @@ export class ReadableDatabase {
       }
       await this.#replace(database, failure);
     }
+  }
+
+  /**
+   * Goes on in a copy if etcd is using the file, and there is room. After its next commit that would be
+   * too late, if the commit is a compaction. etcdkit's server keeps the pages of a reader instead.
+   */
+  async leaveRunningServer(): Promise<void> {
+    const database = this.#database;
+    const { kind, path, bytes } = database;
+    const isOfMember = kind === 'bbolt' && basename(path) === 'db' && this.generation === 0;
+    if (!isOfMember || !(await isFileLocked(path))) return;
+    if ((await shortageFor(this.#fs, this.#temporary, bytes)) === undefined)
+      await this.#replace(database, undefined);
   }
 
   /**

@@ -231,6 +231,11 @@ interface KeyStates {
   lookUp(lookups: readonly KeyLookup[]): Promise<(KeyValue | undefined)[]>;
   /** Returns the TTL that a lease was granted with, or undefined if the source lacks the lease. */
   leaseSeconds(id: bigint): Promise<number | undefined>;
+  /**
+   * Call it before a listing waits for a reader of unknown speed. A file that a running etcd may compact
+   * meanwhile is then read from a copy.
+   */
+  holdStates?(): Promise<void>;
   /** Makes all keys readable, if the source was opened for some only. */
   liftScope(): void;
 }

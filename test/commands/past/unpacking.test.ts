@@ -1,4 +1,4 @@
-import { readdir, stat, writeFile } from 'node:fs/promises';
+import { readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
@@ -107,6 +107,8 @@ it('get of the latest value of one key builds no database, and answers as one wo
   const { stderr, exitCode } = await ask('get /none --prefix');
   expect(stderr).toContain('is damaged');
   expect(await ask('get /none')).toMatchObject({ stderr, exitCode });
+  await rm(full);
+  expect((await ask('get /k')).stderr).toContain('its file is missing');
 });
 
 it('get of one key takes no older state for the latest if the last manifest is damaged', async () => {

@@ -1,10 +1,11 @@
 import { createCipheriv } from 'node:crypto';
-import { describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { plainJson } from '../../../src/base/plain-value.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { decodeValue } from '../../../src/tools/decoding/decode-value.js';
 import { parseEncryptionConfig } from '../../../src/tools/decoding/encryption-config.js';
-import { shownContent } from '../../../src/tools/decoding/secret-value.js';
+import * as secretValue from '../../../src/tools/decoding/secret-value.js';
+import * as boundedPattern from '../../../src/tools/read/bounded-pattern.js';
 import { compilePattern, escapedText } from '../../../src/tools/read/bounded-pattern.js';
 import { requiredLiterals } from '../../../src/tools/read/pattern-literals.js';
 import { type SearchOptions, searchKeys } from '../../../src/tools/read/search-keys.js';
@@ -14,12 +15,7 @@ import { SEED } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { cborSecret, jsonSecret, message, protobufSecret } from '../../support/stored-secrets.js';
 
-vi.mock('../../../src/tools/decoding/secret-value.js', { spy: true });
-// The limit of CPU time starts a thread for each of the thousands of searches.
-vi.mock('../../../src/tools/read/bounded-pattern.js', async (original) => ({
-  ...(await original()),
-  matchAll: (items: unknown[], match: (item: unknown) => unknown) => items.map(match),
-}));
+afterEach(() => vi.restoreAllMocks());
 
 const random = seededRandom(SEED);
 const pick = <T>(items: readonly T[]): T => items[random.integer(items.length)] as T;
@@ -150,6 +146,8 @@ function patternFor(text: string): string {
 
 describe('the test of bytes before a search', () => {
   it('changes neither the matches nor what is reported as not searched', async () => {
+    // The limit of CPU time starts a thread for each of the thousands of searches.
+    vi.spyOn(boundedPattern, 'matchAll').mockImplementation((items, match) => items.map(match));
     const stored = kubernetesObjects().map(({ value }) => Buffer.from(value, 'base64'));
     let found = 0;
     for (let round = 0; round < 8; round++) {
@@ -198,7 +196,7 @@ describe('the test of bytes before a search', () => {
       protobuf('v1', 'ConfigMap', message([2, message([1, 'file'], [2, text])]));
     const others = [configMap('hay'), jsonObject('a/v1', 'Widget'), 'hay'];
     const all = [...others, configMap('needle-in')].map((value) => keyValueOf(value, 'things'));
-    vi.mocked(shownContent).mockClear();
+    const shownContent = vi.spyOn(secretValue, 'shownContent');
     expect((await search(all, options, false)).matches).toHaveLength(1);
     expect(shownContent).toHaveBeenCalledTimes(1);
   });

@@ -197,9 +197,12 @@ export class StoreReader {
     const chains = await storedChains(this.location, this.#targets, state, this.#access);
     if (inventory === undefined) return undefined;
     if (wantsEndOfStore(inventory, state)) {
-      // A restore refuses a damaged last manifest, and has nothing to add to a last full backup.
+      // A restore says what the listing shows to be lost, and has nothing to add to a last full backup.
       const newest = furthestOf(chains);
-      const isDamaged = this.#targets.at(-1)?.manifest instanceof Error;
+      const isMissing = ({ file }: BackupTarget) =>
+        !inventory.files.some(({ name }) => name === file);
+      const isDamaged =
+        this.#targets.at(-1)?.manifest instanceof Error || this.#targets.some(isMissing);
       if (isDamaged || newest?.end.revision === newest?.manifest.revision) return undefined;
     }
     const request = { ...this.#access, location: this.location, inventory, state };

@@ -380,6 +380,10 @@ export class JoinedHistory implements JoinedSource {
     yield* estimates;
   }
 
+  async holdStates(): Promise<void> {
+    for (const source of this.#known.sources) await source.holdStates?.();
+  }
+
   liftScope(): void {
     this.#known.liftScope();
   }
