@@ -17,6 +17,7 @@ import type { ToolRun } from './tool-process.js';
 
 const POLL_MILLIS = 10;
 const TAIL = 1000;
+const COMMAND_TIMEOUT = '10m';
 /** A command that waits for something is cut off after this multiple of the CPU limit. */
 const WALL_FACTOR = 5;
 
@@ -51,7 +52,10 @@ export function toolFunctions({ tool }: Pick<BenchParts, 'tool'>): string {
   };
   return Object.entries(programs)
     .map(([name, { command, args }]) => {
-      return `${name}() { command ${[command, ...args].map(shellWord).join(' ')} "$@"; }`;
+      const line = `command ${[command, ...args].map(shellWord).join(' ')}`;
+      if (name !== 'etcdctl') return `${name}() { ${line} "$@"; }`;
+      // etcdctl's get sets its deadline before it reads the variable, and refuses to have both.
+      return `${name}() (unset ETCDCTL_COMMAND_TIMEOUT; ${line} --command-timeout=${COMMAND_TIMEOUT} "$@")`;
     })
     .join('\n');
 }
@@ -75,7 +79,7 @@ export class Shell {
       PATH: process.env.PATH,
       HOME: parts.directory,
       TMPDIR: parts.directory,
-      ETCDCTL_COMMAND_TIMEOUT: '10m',
+      ETCDCTL_COMMAND_TIMEOUT: COMMAND_TIMEOUT,
       ETCDCTL_DIAL_TIMEOUT: '30s',
     };
   }

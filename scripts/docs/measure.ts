@@ -23,6 +23,7 @@ interface Table {
 const TABLES: Readonly<Record<string, Table>> = {
   everyday: { args: '--only everyday --runs 3 --megabytes 200', without: /memory/ },
   'everyday-large': { args: '--only everyday --runs 3 --megabytes 2000' },
+  questions: { args: '--only questions --runs 3', without: /memory/ },
   footprint: {
     args: '--only footprint --runs 3 --objects 150000 --seconds 30',
     format: footprintTable,
