@@ -1,12 +1,12 @@
 import { EMPTY_BYTES, keyBytes } from '../../../../base/bytes.js';
-import { grown } from '../../../../base/growing-memory.js';
 import { isOneKey, type RangeBounds } from '../../../../base/range-bounds.js';
 import type { KeyValue } from '../../../../protocol/proto/gen/mvccpb/kv.js';
 import type { Database } from '../../../../storage/offline/database.js';
 import { openKeyspace } from '../../../../storage/offline/keyspace.js';
 import type { StoredChange } from '../../../../storage/offline/stored-change.js';
 import { pageProgress } from '../../database/file-hash.js';
-import { KeyTable, MAX_KEYS } from './key-table.js';
+import { KeyHeads } from './key-heads.js';
+import { KeyTable } from './key-table.js';
 import { RowList, RowReader } from './row-reader.js';
 import { NO_ROW, RowTable } from './row-table.js';
 
@@ -19,9 +19,6 @@ import { NO_ROW, RowTable } from './row-table.js';
  * is as quick to search as others, its nth row also has a *skip* link to row n - 2^k, where 2^k is the
  * largest power of two that divides n.
  */
-
-const FIRST_KEYS = 1024;
-const LIST_BYTES = 2 * Int32Array.BYTES_PER_ELEMENT;
 
 /** Tests a key and its value before they are decoded. Both are valid only during the call. */
 export type BytesFilter = (key: Buffer, value: Buffer) => boolean;
@@ -77,11 +74,7 @@ export class FileIndex {
   readonly #keys = new KeyTable();
   readonly #rows: RowTable;
   readonly #reader: RowReader;
-  /**
-   * Two numbers for each key: its newest row, and how many rows it has. The second is negative if the
-   * newest row is a deletion.
-   */
-  #lists: Int32Array = new Int32Array(2 * FIRST_KEYS);
+  readonly #heads = new KeyHeads();
   #lastRevision = 0;
   readonly #accepted = new WeakMap<BytesFilter, Accepted>();
   #filling: Promise<void> | undefined;
@@ -91,7 +84,7 @@ export class FileIndex {
     this.#database = database;
     this.#options = options;
     this.#rows = new RowTable(options.temporary, options.memoryBytes);
-    this.#reader = new RowReader(database);
+    this.#reader = new RowReader(database, this.#rows);
   }
 
   /**
@@ -106,6 +99,7 @@ export class FileIndex {
     const { page, rows } = this.#choose(ids, request, accepted);
     await this.#reader.read(keysOnly ? new RowList() : rows, (change, place) => {
       page.keyValues[place] = change.keyValue();
+      page.valueBytes[place] = change.valueEnd - change.valueStart;
     });
     return page;
   }
@@ -137,8 +131,8 @@ export class FileIndex {
       const id = this.#keys.find(key);
       const row = id === undefined ? NO_ROW : this.#liveRow(id, revision);
       found.push(undefined);
-      if (row === NO_ROW) continue;
-      rows.add(this.#rows.select(row));
+      if (id === undefined || row === NO_ROW) continue;
+      this.#list(rows, id, row);
       places.push(found.length - 1);
       if (rows.bytes >= maxBytes || rows.isFull) break;
     }
@@ -171,29 +165,27 @@ export class FileIndex {
   }
 
   #add(change: StoredChange): void {
-    const known = this.#keys.count;
     const id = this.#keys.add(change.bytes, change.keyStart, change.keyEnd);
-    if (2 * id === this.#lists.length) {
-      const memory = grown(this.#lists.buffer, LIST_BYTES * (id + 1), LIST_BYTES * MAX_KEYS);
-      this.#lists = new Int32Array(memory, 0, memory.byteLength / Int32Array.BYTES_PER_ELEMENT);
-    }
-    const lists = this.#lists;
-    const count = id === known ? 1 : Math.abs(lists[2 * id + 1] as number) + 1;
-    const previous = id === known ? NO_ROW : (lists[2 * id] as number);
+    const count = this.#heads.countOf(id) + 1;
+    const previous = this.#heads.rowOf(id);
     // The links of the rows before lead 1, 2, 4 and more rows further back.
     let skip = previous;
     for (let step = 1; (count & step) === 0; step *= 2) skip = this.#rows.select(skip).skip;
-    lists[2 * id] = this.#rows.add(change, previous, skip);
-    lists[2 * id + 1] = change.isDelete ? -count : count;
+    this.#heads.set(id, this.#rows.add(change, previous, skip), change);
     this.#lastRevision = change.revision;
+  }
+
+  /** Adds a row of a key to those that are to be read. */
+  #list(rows: RowList, id: number, row: number): void {
+    const heads = this.#heads;
+    if (row === heads.rowOf(id)) rows.add(row, heads.positionOf(id), heads.lengthOf(id));
+    else rows.add(row, this.#rows.select(row).position, this.#rows.length);
   }
 
   /** Returns the row that has the value of a key at a revision, if the key existed. */
   #liveRow(id: number, revision: number): number {
-    const newest = this.#lists[2 * id] as number;
-    // The latest state needs no row, which may be in the temporary file.
-    if (revision >= this.#lastRevision)
-      return (this.#lists[2 * id + 1] as number) < 0 ? NO_ROW : newest;
+    const newest = this.#heads.rowOf(id);
+    if (revision >= this.#lastRevision) return this.#heads.isDeleted(id) ? NO_ROW : newest;
     const rows = this.#rows;
     for (let row = newest; row !== NO_ROW; ) {
       if (rows.select(row).revision <= revision) return rows.isDelete ? NO_ROW : row;
@@ -236,12 +228,14 @@ export class FileIndex {
         next = this.#keys.keyOf(id);
         break;
       }
+      this.#list(rows, id, row);
+      if (!keysOnly) continue;
       const record = this.#rows.select(row);
-      rows.add(record);
       valueBytes.push(record.valueBytes);
-      if (keysOnly) keyValues.push(withoutValue(this.#keys.keyOf(id), record));
+      keyValues.push(withoutValue(this.#keys.keyOf(id), record));
     }
     keyValues.length = rows.count;
+    valueBytes.length = rows.count;
     return { page: { keyValues, valueBytes, next }, rows };
   }
 
@@ -260,14 +254,12 @@ export class FileIndex {
       if (row !== NO_ROW) flipBit(bits, row);
     }
     for (let row = 0; row < count; ) {
-      const [rows, numbers] = [new RowList(), [] as number[]];
+      const rows = new RowList();
       for (; row < count && !rows.isFull; row++) {
-        if (!hasBit(bits, row)) continue;
-        rows.add(this.#rows.select(row));
-        numbers.push(row);
+        if (hasBit(bits, row)) rows.add(row, this.#rows.select(row).position, this.#rows.length);
       }
       await this.#reader.read(rows, ({ key, value }, place) => {
-        if (!filter(key, value)) flipBit(bits, numbers[place] as number);
+        if (!filter(key, value)) flipBit(bits, rows.numbers[place] as number);
       });
     }
     this.#accepted.set(filter, { bounds, revision, bits });

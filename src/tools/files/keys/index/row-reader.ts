@@ -19,7 +19,7 @@ export type RowVisit = (change: StoredChange, place: number) => void;
 
 /** The rows that one read fetches. */
 export class RowList {
-  readonly revisions: number[] = [];
+  readonly numbers: number[] = [];
   readonly positions: number[] = [];
   readonly lengths: number[] = [];
   bytes = 0;
@@ -33,9 +33,8 @@ export class RowList {
     return this.count >= FULL_ROWS;
   }
 
-  /** Adds the selected row of a table. */
-  add({ revision, position, length }: RowTable): void {
-    this.revisions.push(revision);
+  add(row: number, position: number, length: number): void {
+    this.numbers.push(row);
     this.positions.push(position);
     this.lengths.push(length);
     this.bytes += length;
@@ -45,12 +44,14 @@ export class RowList {
 /** Reads rows of a database by their positions, in the order of the file. */
 export class RowReader {
   readonly #database: Database;
+  readonly #table: RowTable;
   readonly #change = new StoredChange();
   /** Memory that no read is using. */
   #spare: Buffer | undefined;
   #bytesSinceTurn = 0;
 
-  constructor(database: Database) {
+  constructor(database: Database, table: RowTable) {
+    this.#table = table;
     this.#database = database;
   }
 
@@ -91,13 +92,23 @@ export class RowReader {
     const { path } = this.#database;
     const end = start + (rows.lengths[place] as number);
     if (end > bytes.length)
-      throw new DatabaseRowError(path, 'key', keyOf(rows, place), 'the file ends before the row');
+      throw new DatabaseRowError(
+        path,
+        'key',
+        this.#keyOf(rows, place),
+        'the file ends before the row',
+      );
     try {
       this.#change.locate(bytes, start, end);
     } catch (error) {
-      throw notAKeyValue(path, keyOf(rows, place), error);
+      throw notAKeyValue(path, this.#keyOf(rows, place), error);
     }
     return this.#change;
+  }
+
+  /** Only names a row in a message, so it lacks the place in the transaction. */
+  #keyOf({ numbers }: RowList, place: number): Buffer {
+    return encodeRevisionKey(this.#table.select(numbers[place] as number).revision, 0);
   }
 
   /** Returns a promise if it is time for a turn. */
@@ -113,9 +124,4 @@ export class RowReader {
 function inFileOrder(positions: readonly number[]): number[] {
   const places = positions.map((_, place) => place);
   return places.sort((a, b) => (positions[a] as number) - (positions[b] as number));
-}
-
-/** Only names a row in a message, so it lacks the place in the transaction. */
-function keyOf({ revisions }: RowList, place: number): Buffer {
-  return encodeRevisionKey(revisions[place] as number, 0);
 }

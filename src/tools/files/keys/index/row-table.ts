@@ -22,8 +22,8 @@ const RECORD_BYTES = 56;
 const DELETED = -1;
 
 const BLOCK_ROWS = 4096;
-/** About 600,000 rows. Older ones go to a temporary file. */
-const MEMORY_BYTES = 32 * 1024 * 1024;
+/** About 300,000 rows. Older ones go to a temporary file. */
+const MEMORY_BYTES = 16 * 1024 * 1024;
 /** So many neighbouring records are read from that file at once. Divides {@link BLOCK_ROWS}. */
 const WINDOW_ROWS = 16;
 
