@@ -62,7 +62,8 @@ const HISTORY: readonly Row[] = [
   ...through(ALL, row('history --fields --limit 20')),
   ...through(TWO, row('history / --prefix --summary')),
   ...through(TWO, row('history --actions --limit 20')),
-  ...through(['snapshot'], row('history / --prefix --actions')),
+  // Of a long history only the latest actions are kept, which the command says with 7.
+  ...through(['snapshot'], row('history / --prefix --actions', { answers: [7] })),
   ...through(TWO, row('history -n team-1 --summary', KUBERNETES)),
   ...through(TWO, row(`grep ${NEEDLE} --history`)),
   ...through(['cluster'], row('diff --rev $MID --summary', DIFFERS)),
