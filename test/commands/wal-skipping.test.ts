@@ -1,10 +1,14 @@
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { Client } from '../../src/client/client.js';
 import WalGrep from '../../src/commands/wal/grep.js';
+import { openKeyspace } from '../../src/storage/offline/keyspace.js';
 import { LogReader } from '../../src/storage/offline/log-reader.js';
 import type { TestEtcd } from '../../src/testing.js';
+import { withDatabase } from '../../src/tools/files/database/database.js';
 import { runCommand } from '../support/run-command.js';
 import { startEtcd } from '../support/start-etcd.js';
+import { until } from '../support/until.js';
 
 const OTHERS = 50;
 let etcd: TestEtcd;
@@ -19,6 +23,11 @@ beforeAll(async () => {
   for (let at = 0; at < OTHERS; at++) await put(`/other/${at}`, 'hay');
   last = (await put('/wanted', 'needle 2')).header?.revision ?? 0;
   client.close();
+  // While the database lags, a further pass over the log finds out what is committed.
+  await until('the database has the last write', async () => {
+    const stored = await withDatabase(nodeFs, etcd.dataDirectory as string, openKeyspace);
+    return stored.currentRevision === last;
+  });
 });
 afterAll(() => etcd.stop());
 afterEach(() => vi.restoreAllMocks());
