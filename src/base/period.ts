@@ -1,10 +1,9 @@
-import { formatGoMillis } from './go-format.js';
-
 /*
- * Periods and lengths of time, as retention and the reports of backups use them.
+ * Periods and lengths of time, in milliseconds. What etcd prints has Go's format (`go-format.ts`).
  */
 
-export const MINUTE = 60 * 1000;
+export const SECOND = 1000;
+export const MINUTE = 60 * SECOND;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
 export const WEEK = 7 * DAY;
@@ -37,12 +36,35 @@ export function totalMillis(periods: readonly Period[]): number {
 }
 
 /**
- * Formats a length of time, such as `1d2h`, rounded down to a second. `duration.ts` reads it.
+ * Formats a length of time for people: `0.4 ms`, `233 ms`, `1.2 s`, `39 s`, `11 hours`, `3 days`.
+ * Minutes, hours and days begin at two, since one of them would be rounded too coarsely.
  */
-export function lengthText(millis: number): string {
-  const days = Math.floor(millis / DAY);
-  const rest = formatGoMillis(Math.floor((millis % DAY) / 1000) * 1000);
-  return `${days}d${rest}`.replace(/(?<!\d)0[dms]/g, '') || '0s';
+export function durationText(millis: number): string {
+  const figure = (value: number) => value.toFixed(value < 9.95 ? 1 : 0);
+  const count = (unit: number) => Math.round(millis / unit);
+  if (count(1) < SECOND) return `${figure(millis)} ms`;
+  if (count(SECOND) < 120) return `${figure(millis / SECOND)} s`;
+  if (count(MINUTE) < 120) return `${count(MINUTE)} minutes`;
+  if (count(HOUR) < 48) return `${count(HOUR)} hours`;
+  return `${count(DAY)} days`;
+}
+
+/**
+ * Formats a length of time as one word that `duration.ts` reads, such as `1d2h`, rounded down to a
+ * second.
+ * @param maxUnits leaves out the smaller units beyond this number
+ */
+export function lengthText(millis: number, maxUnits?: number): string {
+  const counts = {
+    d: millis / DAY,
+    h: (millis % DAY) / HOUR,
+    m: (millis % HOUR) / MINUTE,
+    s: (millis % MINUTE) / SECOND,
+  };
+  const parts = Object.entries(counts)
+    .filter(([, count]) => count >= 1)
+    .map(([unit, count]) => `${Math.floor(count)}${unit}`);
+  return parts.slice(0, maxUnits).join('') || '0s';
 }
 
 export function isoText(millis: number): string {

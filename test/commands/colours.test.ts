@@ -10,7 +10,7 @@ import { type CommandOptions, runCommand } from '../support/run-command.js';
 const ESCAPES = '\x1b]0;title\x07\x1b[5m\u009b5m';
 
 /** Each run of doctor measures the latency anew, and gets other times. */
-const withoutTimes = (text: string) => text.replaceAll(/<?\d+ ms\b/g, 'N ms');
+const withoutTimes = (text: string) => text.replaceAll(/<?[\d.]+ ms\b/g, 'N ms');
 
 let etcd: TestEtcd;
 

@@ -289,7 +289,7 @@ it.skipIf(isReal || !hasFaketime)('a server has a clock that is ahead', async ()
   await shell.install('timedatectl', `[ "$*" != 'set-ntp true' ] || echo +0 > '${clock}'`);
   const endpoint = cluster.endpoints.join();
   const diagnosis = await shell.diagnose(endpoint);
-  expect(diagnosis.verdicts[0]?.title).toMatch(/^The clock of 127.* is 9\d seconds ahead$/);
+  expect(diagnosis.verdicts[0]?.title).toMatch(/^The clock of 127.* is 9\d s ahead$/);
   const [synchronize = ''] = remedy(diagnosis, 'clock-differs');
   await shell.run(synchronize);
   expect(await shell.diagnose(endpoint)).toEqual(HEALTHY);

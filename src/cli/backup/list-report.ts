@@ -1,18 +1,11 @@
 import { humanizeBytes } from '../../base/go-format.js';
-import { isoText } from '../../base/period.js';
+import { isoText, lengthText } from '../../base/period.js';
 import type { ListedBackup, Listing } from '../../tools/backup/listing/list-backups.js';
 import { spansText } from './span-report.js';
 
 /* What `backup list` prints about the backups of a store: a table, or JSON. */
 
 const COLUMNS = ['NAME', 'AGE', 'SIZE', 'REVISION', 'KEYS', 'LAST CHECK'];
-
-/** The units for showing an age, largest first, with their lengths in seconds. */
-const AGE_UNITS = [
-  ['d', 24 * 60 * 60],
-  ['h', 60 * 60],
-  ['m', 60],
-] as const;
 
 /** Returns a backup's manifest, and what the rest of the store says about it. */
 export function backupJson({ name, manifest, ...backup }: ListedBackup): object {
@@ -93,7 +86,5 @@ function lastCheckText({ manifest, damage, isRestorable }: ListedBackup, now: nu
 
 /** Returns the age of an ISO 8601 time in its largest unit. Times in the future have the age 0s. */
 function ageText(time: string, nowMillis: number): string {
-  const seconds = Math.max(0, Math.floor((nowMillis - Date.parse(time)) / 1000));
-  const unit = AGE_UNITS.find(([, length]) => seconds >= length);
-  return unit === undefined ? `${seconds}s` : `${Math.floor(seconds / unit[1])}${unit[0]}`;
+  return lengthText(Math.max(0, nowMillis - Date.parse(time)), 1);
 }

@@ -1,7 +1,8 @@
+import { durationText } from '../../base/period.js';
 import type { Facts } from '../../tools/doctor/facts.js';
 import type { Comparison } from '../../tools/doctor/incident.js';
 import { SIGNALS } from '../../tools/doctor/series/signals.js';
-import { durationText, shapeText, valueText } from '../../tools/doctor/slowness/causes/wording.js';
+import { shapeText, valueText } from '../../tools/doctor/slowness/causes/wording.js';
 import { lanesOf } from '../../tools/doctor/slowness/lanes.js';
 import { findingOf, normalTexts, shownIncidents } from '../../tools/doctor/slowness/summary.js';
 import type { MemberEvent } from '../../tools/doctor/slowness-facts.js';

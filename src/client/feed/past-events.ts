@@ -1,5 +1,6 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
+import { durationText } from '../../base/period.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { Pending } from '../../base/platform/time/pending.js';
 import { GrpcCode, isEtcdError } from '../../protocol/proto/errors.js';
@@ -212,7 +213,7 @@ async function poll(feed: RevisionFeed, { client, clock }: PastEventsOptions): P
 /** @throws CallError if the server has been silent for too long */
 function requireActivity(feed: RevisionFeed, { client, silenceMillis }: PastEventsOptions): void {
   if (feed.quietMillis < silenceMillis) return;
-  const message = `the server has sent nothing new for ${Math.round(silenceMillis / 1000)} s`;
+  const message = `the server has sent nothing new for ${durationText(silenceMillis)}`;
   throw new CallError(GrpcCode.DeadlineExceeded, message, {
     contextEnded: true,
     diagnoses: client.caller.transport.diagnoses(),

@@ -1,3 +1,4 @@
+import { durationText } from '../../base/period.js';
 import { shownText } from '../../base/shown-key.js';
 import type { TimeEvidence, TimeSpan } from '../../base/time-span.js';
 import { type DecodeOptions, decodeValue } from './decode-value.js';
@@ -93,9 +94,8 @@ export class LeaseClocks {
     const spans = trusted.flatMap((witness) => witness.spans);
     const latest = Math.max(0, ...trusted.map(latestOf));
     if (nowMillis !== undefined && latest > 0 && nowMillis - latest > STALE_MILLIS) {
-      const minutes = Math.round((nowMillis - latest) / 60_000);
       notes.push(
-        `the last Lease was renewed ${minutes} minutes ago: Kubernetes has stopped, or its clocks are behind this machine's`,
+        `the last Lease was renewed ${durationText(nowMillis - latest)} ago: Kubernetes has stopped, or its clocks are behind this machine's`,
       );
     }
     // A renewal in the future shows that this machine's clock is behind the cluster's. The

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { runStep } from '../../base/operation.js';
+import { durationText } from '../../base/period.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import {
   type TemporaryDirectory,
@@ -158,7 +159,7 @@ async function download(
   } catch (error) {
     signal?.throwIfAborted();
     if (!stop.signal.aborted) throw error;
-    const message = `the server has sent nothing new for ${Math.round(silenceMillis / 1000)} s`;
+    const message = `the server has sent nothing new for ${durationText(silenceMillis)}`;
     throw new CallError(GrpcCode.DeadlineExceeded, message);
   } finally {
     timer.cancel();

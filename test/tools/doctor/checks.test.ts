@@ -43,7 +43,7 @@ it('a healthy cluster shows the evidence of each check', () => {
   expect(textOf(three())).toBe(`No problem found: 3 members, version 3.7.1, database 20 MB.
   ok           quorum        3 of 3 members, led by m1
   ok           data          equal hashes at revision 81,302
-  ok           latency       reads 2 ms, WAL fsyncs 4 ms
+  ok           latency       reads 2.0 ms, WAL fsyncs 4.0 ms
   ok           space         1% of the quota, no alarm
   n/a          certificates  the members use no TLS
 `);

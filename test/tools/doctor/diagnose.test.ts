@@ -235,8 +235,8 @@ it('the clock that disagrees with the majority is reported as wrong', () => {
   const ahead = { more: { clock: { min: 59_500, max: 60_400 } } };
   const titles = (...clocks: object[]): string[] =>
     diagnose(cluster(clocks.map((more, at) => server(at + 1, more)))).map(({ title }) => title);
-  expect(titles(ahead, {}, {})).toEqual(['The clock of m1 is 60 seconds ahead']);
-  expect(titles(ahead, ahead, ahead)).toEqual(['The clock of this machine is 60 seconds behind']);
+  expect(titles(ahead, {}, {})).toEqual(['The clock of m1 is 60 s ahead']);
+  expect(titles(ahead, ahead, ahead)).toEqual(['The clock of this machine is 60 s behind']);
 });
 
 it.each([

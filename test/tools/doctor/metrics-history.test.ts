@@ -190,7 +190,7 @@ describe('metrics that are scraped once a minute', () => {
       /loaded cp1.*\n +before +during\n +cp1 +slow requests\/s +0.05 +150 +▁+.█+.▁+\n/,
     );
     expect(report).toMatch(/watchers +1,500 +20,300 /);
-    expect(report).toContain('mean WAL fsync (4 ms)');
+    expect(report).toContain('mean WAL fsync (4.0 ms)');
   });
 
   it.each<[string, Behaviour, string]>([

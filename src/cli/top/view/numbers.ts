@@ -3,6 +3,7 @@
  */
 
 import { humanizeBytes } from '../../../base/go-format.js';
+import { durationText } from '../../../base/period.js';
 
 /** Stands for a number that is not known. */
 const UNKNOWN = '-';
@@ -23,7 +24,5 @@ export function bytesText(bytes: number | undefined): string {
 }
 
 export function millisText(millis: number | undefined): string {
-  if (millis === undefined) return UNKNOWN;
-  if (millis >= 999.5) return `${(millis / 1000).toFixed(1)} s`;
-  return `${millis < 9.95 ? millis.toFixed(1) : Math.round(millis)} ms`;
+  return millis === undefined ? UNKNOWN : durationText(millis);
 }

@@ -1,3 +1,4 @@
+import { durationText, SECOND } from '../../../base/period.js';
 import { diagnosedMessage } from '../../../client/errors.js';
 import { StoreError } from '../../stores/store.js';
 import type { FollowerOptions } from './follower-options.js';
@@ -39,8 +40,8 @@ export class Outage {
     this.#sinceMillis ??= now;
     if (error instanceof StoreError) this.#storeError = error;
     onOutcome?.(false);
-    const seconds = Math.round((now - this.#sinceMillis) / 1000);
-    const lasting = seconds === 0 ? '' : ` for ${seconds} s`;
+    const millis = now - this.#sinceMillis;
+    const lasting = millis < SECOND ? '' : ` for ${durationText(millis)}`;
     const problem = `cannot store changes${lasting}: ${diagnosedMessage(error)}`;
     if (this.leftMillis === 0) throw new GaveUpError(problem, { cause: error });
     onEvent({ kind: 'problem', problem });

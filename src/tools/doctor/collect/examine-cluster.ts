@@ -3,6 +3,7 @@
  * start and at the end, and in between asks how far each member is, and tries a read there.
  */
 
+import { durationText } from '../../../base/period.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { sleep } from '../../../base/platform/time/real-timers.js';
 import { errorText } from '../../../client/errors.js';
@@ -146,7 +147,7 @@ function addOmissionsOf(server: ExaminedServer, omissions: Omissions): void {
   const seconds = formerlySlowSeconds(factsSoFar(server));
   if (seconds === undefined) return;
   omissions.add(
-    `disk of ${endpoint}: hardly anything was written meanwhile; before, its syncs took ${Math.round(1000 * seconds)} ms on average`,
+    `disk of ${endpoint}: hardly anything was written meanwhile; before, its syncs took ${durationText(1000 * seconds)} on average`,
   );
 }
 

@@ -1,4 +1,5 @@
 import { listText } from '../../../base/list-text.js';
+import { durationText } from '../../../base/period.js';
 import type { ClockOffset, Facts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import type { Rule } from '../verdict.js';
@@ -18,11 +19,11 @@ export const clocks: Rule = (facts) => {
   if (right === undefined) return [];
   const wrong = known.filter(({ offset }) => distance(offset, right.offset) > TOLERANCE_MILLIS);
   return wrong.map(({ name, offset }) => {
-    const seconds = Math.round(middle(offset) - middle(right.offset)) / 1000;
-    const direction = seconds > 0 ? 'ahead' : 'behind';
+    const millis = middle(offset) - middle(right.offset);
+    const direction = millis > 0 ? 'ahead' : 'behind';
     return {
       id: 'clock-differs',
-      title: `The clock of ${name} is ${durationText(Math.abs(seconds))} ${direction}`,
+      title: `The clock of ${name} is ${durationText(Math.abs(millis))} ${direction}`,
       evidence: [
         `compared with ${listText(agreeing(right.offset).map((each) => each.name))}`,
         'certificates and tokens can be refused, and times in logs are misleading',
@@ -57,10 +58,4 @@ function distance(one: ClockOffset, other: ClockOffset): number {
 
 function middle({ min, max }: ClockOffset): number {
   return (min + max) / 2;
-}
-
-function durationText(seconds: number): string {
-  if (seconds < 120) return `${Math.round(seconds)} seconds`;
-  if (seconds < 7200) return `${Math.round(seconds / 60)} minutes`;
-  return `${Math.round(seconds / 3600)} hours`;
 }

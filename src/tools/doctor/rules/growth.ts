@@ -4,9 +4,8 @@
  * A forecast is a note and no verdict: an import looks the same until it ends.
  */
 
-import { counted } from '../../../base/counted.js';
 import { humanizeBytes } from '../../../base/go-format.js';
-import { DAY, HOUR, MINUTE } from '../../../base/period.js';
+import { durationText, HOUR } from '../../../base/period.js';
 import type { Facts } from '../facts.js';
 import { answering } from '../member-state.js';
 import { increase, type MetricsWindow, total } from '../series/metrics.js';
@@ -46,7 +45,7 @@ function loggedForecast(sizes: Sizes, quotaBytes: number): string | undefined {
   const leftMillis = (quotaBytes - last.usedBytes) / bytesPerMilli(sizes);
   if (leftMillis <= 0 || leftMillis > MAX_EXTRAPOLATION * periodMillis) return undefined;
   const time = new Date(last.atMillis + leftMillis).toISOString().slice(0, 16).replace('T', ' ');
-  return `despite compactions, the database grew steadily from ${humanizeBytes(first.usedBytes)} to ${humanizeBytes(last.usedBytes)} in ${roughly(periodMillis)}; at that rate it reaches its quota of ${humanizeBytes(quotaBytes)} about ${roughly(leftMillis)} later, around ${time} UTC`;
+  return `despite compactions, the database grew steadily from ${humanizeBytes(first.usedBytes)} to ${humanizeBytes(last.usedBytes)} in ${durationText(periodMillis)}; at that rate it reaches its quota of ${humanizeBytes(quotaBytes)} about ${durationText(leftMillis)} later, around ${time} UTC`;
 }
 
 function isSteady(sizes: Sizes): boolean {
@@ -82,12 +81,5 @@ function liveForecast(window: MetricsWindow): string | undefined {
   const perSecond = grownBytes / window.seconds;
   const leftMillis = (1000 * (quotaBytes - (total(window.last, USED_METRIC) ?? 0))) / perSecond;
   if (leftMillis <= 0 || leftMillis > LIVE_HORIZON_MILLIS) return undefined;
-  return `the database grew by ${humanizeBytes(Math.round(perSecond))} a second during a sample of ${roughly(1000 * window.seconds)}; if that goes on, it reaches its quota of ${humanizeBytes(quotaBytes)} in about ${roughly(leftMillis)}`;
-}
-
-function roughly(millis: number): string {
-  if (millis >= 2 * DAY) return counted(Math.round(millis / DAY), 'day');
-  if (millis >= 2 * HOUR) return counted(Math.round(millis / HOUR), 'hour');
-  if (millis >= 2 * MINUTE) return counted(Math.round(millis / MINUTE), 'minute');
-  return counted(Math.round(millis / 1000), 'second');
+  return `the database grew by ${humanizeBytes(Math.round(perSecond))} a second during a sample of ${durationText(1000 * window.seconds)}; if that goes on, it reaches its quota of ${humanizeBytes(quotaBytes)} in about ${durationText(leftMillis)}`;
 }

@@ -4,6 +4,7 @@
  */
 
 import { counted } from '../../../base/counted.js';
+import { durationText } from '../../../base/period.js';
 import type { ServerStatus } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import type { Rule } from '../verdict.js';
@@ -54,7 +55,7 @@ export const laggingStandby: Rule = (facts) => {
     const follow = server.status?.follow;
     if (follow === undefined || !isBehindSource({ follow })) return [];
     const { phase, lagMillis, lagRevisions, problems, source } = follow;
-    const lag = `${counted(lagRevisions, 'revision')} and ${Math.round(lagMillis / 1000)} seconds`;
+    const lag = `${counted(lagRevisions, 'revision')} and ${durationText(lagMillis)}`;
     return [`${serverName(facts, server)} is ${phase}, ${lag} behind ${source}`, ...problems];
   });
   if (evidence.length === 0) return [];

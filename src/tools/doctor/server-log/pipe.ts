@@ -1,6 +1,7 @@
 /** Reads a pipe that may never end. */
 
 import type { Readable } from 'node:stream';
+import { durationText } from '../../../base/period.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 
 /** A pipe, such as that of `journalctl -f`, is read for at least this long unless it ends. */
@@ -33,7 +34,7 @@ export async function* untilCaughtUp(
     if (elapsed() >= nextCheck) {
       const isCatchingUp = Math.abs(latestTime() - timeAtCheck) > 3 * PIPE_CHECK_MILLIS;
       if (!isCatchingUp || elapsed() > MAX_PIPE_MILLIS) {
-        onLeft(`no end after ${Math.round(elapsed() / 1000)} s`, isCatchingUp);
+        onLeft(`no end after ${durationText(elapsed())}`, isCatchingUp);
         return;
       }
       timeAtCheck = latestTime();

@@ -1,6 +1,7 @@
 /** Reports the times at which the database was full. Other rules report that it still is. */
 
 import { humanizeBytes } from '../../../base/go-format.js';
+import { durationText } from '../../../base/period.js';
 import type { Facts } from '../facts.js';
 import type { Cause, Incident } from '../incident.js';
 import { answering } from '../member-state.js';
@@ -8,7 +9,7 @@ import { type Period, runsOf, spanOf } from '../series/runs.js';
 import { intervalsOf, type Span } from '../series/span.js';
 import type { Step } from '../verdict.js';
 import { type Scene, sceneOf } from './causes/scene.js';
-import { durationText, namesText } from './causes/wording.js';
+import { namesText } from './causes/wording.js';
 import { comparisonOf } from './comparison.js';
 import { type Track, tracksOf } from './evidence/tracks.js';
 import { reachesPresent } from './measured-periods.js';

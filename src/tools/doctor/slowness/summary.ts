@@ -1,5 +1,6 @@
 /** Prepares the incidents for the doctor's report, as text and as JSON. */
 
+import { durationText } from '../../../base/period.js';
 import { timeText } from '../../sources/time/moment.js';
 import type { Facts } from '../facts.js';
 import type { Incident, IncidentSummary } from '../incident.js';
@@ -10,15 +11,7 @@ import { either, SIGNALS } from '../series/signals.js';
 import { gapsAmong, intervalsOf, Span } from '../series/span.js';
 import type { Verdict } from '../verdict.js';
 import { barLines, tableLines } from './bars.js';
-import {
-  durationText,
-  gapsText,
-  many,
-  momentText,
-  namesText,
-  shapeText,
-  valueText,
-} from './causes/wording.js';
+import { gapsText, many, momentText, namesText, shapeText, valueText } from './causes/wording.js';
 import { groupBy } from './digest/time-slots.js';
 import { SLOW_MILLIS, usualReadMillis } from './evidence/probes.js';
 import { tracksOf } from './evidence/tracks.js';

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { durationText } from '../../../base/period.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { EXACT_MILLIS } from '../../../base/time-span.js';
 import { ToolError } from '../../../base/tool-error.js';
@@ -68,7 +69,7 @@ export class RevisionChooser {
     this.#skewMillis = Math.abs(skew) > MAX_SKEW_MILLIS ? skew : 0;
     for (const note of chronology.notes) this.notes.add(note);
     if (this.#skewMillis === 0) return;
-    const how = `${Math.round(Math.abs(skew) / 1000)} s ${skew > 0 ? 'ahead of' : 'behind'}`;
+    const how = `${durationText(Math.abs(skew))} ${skew > 0 ? 'ahead of' : 'behind'}`;
     this.notes.add(`the clock of ${name} is ${how} this machine's; times are by that clock`);
   }
 

@@ -1,5 +1,6 @@
 /** Finds a slow disk behind an incident, by the durations of its syncs. */
 
+import { durationText } from '../../../../base/period.js';
 import { moveLeaderSteps } from '../../rejoin-steps.js';
 import { CHANGE_FACTOR } from '../../series/baseline.js';
 import { sum } from '../../series/numbers.js';
@@ -20,7 +21,7 @@ import {
   type Witness,
   wasIdle,
 } from './scene.js';
-import { durationText, many, namesText, rangeText, whenText } from './wording.js';
+import { many, namesText, rangeText, whenText } from './wording.js';
 
 interface Sign {
   readonly witness: Witness;

@@ -1,6 +1,7 @@
 /** Finds a defragmentation, a compaction or a snapshot behind an incident. */
 
 import { humanizeBytes } from '../../../../base/go-format.js';
+import { durationText } from '../../../../base/period.js';
 import { sum } from '../../series/numbers.js';
 import { overlapOf } from '../../series/runs.js';
 import { either } from '../../series/signals.js';
@@ -16,7 +17,7 @@ import {
   shareOf,
   type Witness,
 } from './scene.js';
-import { clockText, durationText, many, namesText, rangeText, whenText } from './wording.js';
+import { clockText, many, namesText, rangeText, whenText } from './wording.js';
 
 const MAX_NAMED_EVENTS = 5;
 /** Work that does not block is a cause if the slowness began and ended with it, to this degree. */

@@ -1,10 +1,11 @@
 /** Finds a missing quorum behind an incident. */
 
+import { durationText } from '../../../../base/period.js';
 import { sum } from '../../series/numbers.js';
 import { spanOf } from '../../series/runs.js';
 import { RESTART_MILLIS } from '../digest/severity.js';
 import { type Detector, type Explanation, MINOR_SHARE, shareOf } from './scene.js';
-import { clockText, durationText, namesText } from './wording.js';
+import { clockText, namesText } from './wording.js';
 
 /** Requests pile up until the leader steps down, and while the new member catches up. */
 const EDGE_MILLIS = 30_000;

@@ -4,6 +4,7 @@
  */
 
 import { humanizeBytes } from '../../../../base/go-format.js';
+import { durationText } from '../../../../base/period.js';
 import { sum } from '../../series/numbers.js';
 import { either } from '../../series/signals.js';
 import type { RequestShape } from '../../slowness-facts.js';
@@ -18,15 +19,7 @@ import {
   shareOf,
   type Witness,
 } from './scene.js';
-import {
-  countedShapeText,
-  durationText,
-  many,
-  namesText,
-  rangeText,
-  resourceOf,
-  shapeText,
-} from './wording.js';
+import { countedShapeText, many, namesText, rangeText, resourceOf, shapeText } from './wording.js';
 
 /** Even a loaded member does this much per ms. Time beyond that was spent waiting. */
 const SLOWEST_PACE = { bytes: 10_000, readKeys: 20, countedKeys: 2000, deletedKeys: 20 };

@@ -3,6 +3,7 @@
 import { nounFor } from '../../../../base/counted.js';
 import { humanizeBytes } from '../../../../base/go-format.js';
 import { listText } from '../../../../base/list-text.js';
+import { durationText } from '../../../../base/period.js';
 import { directoryOf, resourceAt } from '../../../decoding/object-key.js';
 import { timeText } from '../../../sources/time/moment.js';
 import type { Period } from '../../series/runs.js';
@@ -24,15 +25,6 @@ const OPERATIONS: Readonly<Record<Operation, string>> = {
 /** Like `counted`, with separators between thousands. */
 export function many(count: number, singular: string, plural?: string): string {
   return `${Math.round(count).toLocaleString('en-US')} ${nounFor(count, singular, plural)}`;
-}
-
-export function durationText(millis: number): string {
-  const seconds = millis / 1000;
-  if (seconds < 1) return `${Math.round(millis)} ms`;
-  if (seconds < 120) return `${seconds.toFixed(seconds < 10 ? 1 : 0)} s`;
-  if (seconds < 2 * 3600) return `${Math.round(seconds / 60)} minutes`;
-  if (seconds < 48 * 3600) return `${Math.round(seconds / 3600)} hours`;
-  return `${Math.round(seconds / 86_400)} days`;
 }
 
 export function rangeText({ min, max }: Durations): string {
