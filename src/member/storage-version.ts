@@ -1,12 +1,9 @@
 import type { Logger } from '../base/logger.js';
+import { compareReleases, parseFullRelease } from '../base/release.js';
 import { ETCD_VERSION } from '../base/version.js';
 import type { Backend } from '../storage/backend/backend.js';
 import type { Cluster } from './membership/cluster.js';
-import {
-  compareReleases,
-  LOWEST_CLUSTER_VERSION,
-  parseRelease,
-} from './membership/cluster-version.js';
+import { LOWEST_CLUSTER_VERSION } from './membership/cluster-version.js';
 
 const STORAGE_VERSION_KEY = Buffer.from('storageVersion');
 /** The first release that stores a schema version. */
@@ -66,16 +63,16 @@ export class StorageVersion {
     if (clusterVersion === undefined || clusterVersion === LOWEST_CLUSTER_VERSION) return false;
     const version = isRecorded(clusterVersion) ? clusterVersion : '';
     if (version === this.#version) return false;
-    const before = parseRelease(this.#version);
+    const before = parseFullRelease(this.#version);
     this.#version = version;
     if (version === '') this.#backend.delete('meta', STORAGE_VERSION_KEY);
     else this.#backend.put('meta', STORAGE_VERSION_KEY, Buffer.from(version));
-    const now = parseRelease(version);
+    const now = parseFullRelease(version);
     return before !== undefined && (now === undefined || compareReleases(now, before) < 0);
   }
 }
 
 function isRecorded(version: string): boolean {
-  const release = parseRelease(version);
+  const release = parseFullRelease(version);
   return release !== undefined && compareReleases(release, FIRST_RECORDED) >= 0;
 }

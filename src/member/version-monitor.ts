@@ -1,5 +1,6 @@
 import type { Logger } from '../base/logger.js';
 import type { Timer } from '../base/platform/time/clock.js';
+import { shortVersion } from '../base/release.js';
 import { isEtcdError } from '../protocol/proto/errors.js';
 import { DowngradeInfoSetRequest } from '../protocol/proto/gen/membershippb/membership.js';
 import type { BackgroundJob } from './background-job.js';
@@ -149,7 +150,7 @@ export class VersionMonitor implements BackgroundJob {
 
   async #propose(version: string | undefined, next: string, form: EntryForm): Promise<void> {
     const { member, logger } = this.#options;
-    const field = { 'cluster-version': next.replace(/\.0$/, '') };
+    const field = { 'cluster-version': shortVersion(next) };
     logger.info(
       version === undefined
         ? `setting up initial cluster version using ${form} API`

@@ -1,12 +1,12 @@
 import { join as joinPath } from 'node:path';
 import type { Logger } from '../base/logger.js';
 import { failureText } from '../base/platform/files/file-error-text.js';
+import { parseFullRelease, parseRelease } from '../base/release.js';
 import type { MemberPlan } from '../member/bootstrap/bootstrap-options.js';
 import type { MemberDirectories } from '../member/bootstrap/directories.js';
 import type { OpenMemberOptions } from '../member/bootstrap/open-member.js';
 import { IMPORTED_DATABASE } from '../member/database-choice/choose-database.js';
 import type { LocalMember } from '../member/local-member.js';
-import { parseRelease } from '../member/membership/cluster-version.js';
 import { formatId } from '../member/membership/member.js';
 import { SnapError } from '../storage/snap/snap-error.js';
 import { hasV2UserData } from '../storage/snap/v2-store-json.js';
@@ -89,7 +89,7 @@ export class Joining {
     if (record === undefined && (config.join !== undefined || (await this.#isImported()))) {
       // The directory comes from elsewhere, for example from the etcd that ran here. Nobody has
       // asked for an upgrade, after which that etcd could no longer join.
-      record = { max_cluster_version: limitAt(parseRelease(cluster.version)), finished: true };
+      record = { max_cluster_version: limitAt(parseFullRelease(cluster.version)), finished: true };
     }
     if (record !== undefined) {
       record = { ...record, endpoints: this.#confirmed ?? record.endpoints };
@@ -97,7 +97,7 @@ export class Joining {
       await this.#file.write(isReplaced ? { ...record, max_cluster_version: undefined } : record);
     }
     const limit = config.maxClusterVersion ?? record?.max_cluster_version;
-    if (limit !== undefined && limitAt(parseRelease(`${limit}.0`)) !== undefined) {
+    if (limit !== undefined && limitAt(parseRelease(limit)) !== undefined) {
       this.#logger.info(
         'this member holds the cluster version; to raise it, set a higher --max-cluster-version on all members',
         { 'max-cluster-version': limit },

@@ -1,8 +1,10 @@
 /** What the watches of a release of etcd can be trusted with. */
 
+import { isOfSeries, parseRelease } from '../../base/release.js';
+
 /** The first patch releases of 3.4 and 3.5 with a fix. Later minor releases always have it. */
 function hasFix(version: string, fixedIn: Readonly<Record<number, number>>): boolean {
-  const [major = 0, minor = 0, patch = 0] = version.split(/[.-]/).map(Number);
+  const { major = 0, minor = 0, patch = 0 } = parseRelease(version) ?? {};
   if (major !== 3) return major > 3;
   return minor > 5 || patch >= (fixedIn[minor] ?? Number.POSITIVE_INFINITY);
 }
@@ -31,5 +33,6 @@ export type EndSignal = 'progress' | 'short-batch' | 'none';
 
 export function endSignalOf(version: string): EndSignal {
   if (reportsProgressInOrder(version)) return 'progress';
-  return /^3\.[2-5]\.\d/.test(version) ? 'short-batch' : 'none';
+  const hasPatch = parseRelease(version)?.patch !== undefined;
+  return hasPatch && isOfSeries(version, '3.2', '3.5') ? 'short-batch' : 'none';
 }

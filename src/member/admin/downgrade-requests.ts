@@ -1,5 +1,6 @@
 import { errorMessage } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import { shortVersion } from '../../base/release.js';
 import { etcdError, GrpcCode, RpcError } from '../../protocol/proto/errors.js';
 import {
   DowngradeRequest_DowngradeAction as DowngradeAction,
@@ -76,5 +77,5 @@ async function propose(
 }
 
 function clusterVersion({ cluster }: DowngradableMember): string {
-  return (cluster.version ?? '').replace(/\.\d+$/, '');
+  return shortVersion(cluster.version ?? '');
 }

@@ -1,5 +1,5 @@
+import { compareReleases, parseFullRelease, versionText } from '../../base/release.js';
 import { ETCD_VERSION } from '../../base/version.js';
-import { compareReleases, parseRelease } from '../membership/cluster-version.js';
 import { formatId, type Member } from '../membership/member.js';
 import type { PeerMembers } from '../ports/peer-calls.js';
 import type { BootstrapOptions, MemberPlan } from './bootstrap-options.js';
@@ -125,21 +125,21 @@ async function isCompatible(
   options: BootstrapOptions,
 ): Promise<boolean> {
   const { version = ETCD_VERSION } = options;
-  const own = parseRelease(version);
+  const own = parseFullRelease(version);
   if (own === undefined) throw new TypeError(`not a version: ${version}`);
   const { isDowngrading, versions } = await askVersions(others, options);
   const above = { major: own.major, minor: own.minor + 1 };
   const [lowest, highest] = isDowngrading ? [above, above] : [LOWEST_RELEASE, own];
   let isKnown = false;
   for (const { member, clusterVersion } of versions) {
-    const release = parseRelease(clusterVersion);
+    const release = parseFullRelease(clusterVersion);
     if (release === undefined) continue;
     if (compareReleases(release, lowest) < 0 || compareReleases(release, highest) > 0) {
       options.logger.warn('cluster version of remote member is not compatible', {
         'remote-member-id': formatId(member.id),
         'remote-member-cluster-version': clusterVersion,
-        'minimum-cluster-version-supported': `${lowest.major}.${lowest.minor}.0`,
-        'maximum-cluster-version-supported': `${highest.major}.${highest.minor}.0`,
+        'minimum-cluster-version-supported': versionText(lowest),
+        'maximum-cluster-version-supported': versionText(highest),
       });
       return false;
     }

@@ -1,9 +1,6 @@
+import { compareReleases, parseFullRelease, versionText } from '../../base/release.js';
 import { ETCD_VERSION } from '../../base/version.js';
-import {
-  clusterVersionRefusal,
-  compareReleases,
-  parseRelease,
-} from '../membership/cluster-version.js';
+import { clusterVersionRefusal } from '../membership/cluster-version.js';
 
 /** The versions that a backend stores. Values that are not versions are ignored. */
 export interface StoredVersions {
@@ -26,14 +23,14 @@ export class VersionError extends Error {
  * @throws VersionError with etcd's text
  */
 export function requireSupportedVersions({ storage, cluster }: StoredVersions): void {
-  const own = parseRelease(ETCD_VERSION);
-  const stored = parseRelease(storage);
+  const own = parseFullRelease(ETCD_VERSION);
+  const stored = parseFullRelease(storage);
   if (own === undefined) throw new Error(`not a version: ${ETCD_VERSION}`);
   if (stored !== undefined && stored.major !== own.major) {
     throw new VersionError('changing major storage version is not supported');
   }
   if (stored !== undefined && compareReleases(stored, own) > 0) {
-    throw new VersionError(`version "${stored.major}.${stored.minor}.0" is not supported`);
+    throw new VersionError(`version "${versionText(stored)}" is not supported`);
   }
   const refusal = clusterVersionRefusal(cluster);
   if (refusal !== undefined) throw new VersionError(refusal);

@@ -1,35 +1,16 @@
+import {
+  compareReleases,
+  compareVersions,
+  parseFullRelease,
+  parseRelease,
+  type Release,
+  seriesText,
+  versionText,
+} from '../../base/release.js';
 import { ETCD_VERSION } from '../../base/version.js';
-
-/** Major and minor version of a release, without the patch. */
-export interface Release {
-  readonly major: number;
-  readonly minor: number;
-}
 
 /** The version that a new cluster gets if the release of any member is unknown. */
 export const LOWEST_CLUSTER_VERSION = '3.0.0';
-
-/**
- * Parses the major and minor version from a string like `3.4.23`; returns undefined for anything
- * else.
- */
-export function parseRelease(version: string | undefined): Release | undefined {
-  const match = /^(\d{1,4})\.(\d{1,4})\.\d+(?:[-+].*)?$/.exec(version ?? '');
-  return match === null ? undefined : { major: Number(match[1]), minor: Number(match[2]) };
-}
-
-/**
- * Returns a negative number if `left` is older than `right`, a positive number if it is newer, and
- * 0 if they are equal.
- */
-export function compareReleases(left: Release, right: Release): number {
-  return left.major - right.major || left.minor - right.minor;
-}
-
-/** Formats a release as `major.minor.0`. */
-export function versionText({ major, minor }: Release): string {
-  return `${major}.${minor}.0`;
-}
 
 /**
  * Returns the release that this member reports to its peers. Every leader, etcd included, keeps the
@@ -41,16 +22,16 @@ export function reportedRelease(
   limit: string | undefined,
   clusterVersion: string | undefined,
 ): string {
-  const held = limit === undefined ? undefined : parseRelease(`${limit}.0`);
+  const held = parseRelease(limit);
   if (held === undefined) return ETCD_VERSION;
-  const running = parseRelease(clusterVersion) ?? held;
+  const running = parseFullRelease(clusterVersion) ?? held;
   const release = compareReleases(running, held) > 0 ? running : held;
   return isOlderThanOwn(release) ? versionText(release) : ETCD_VERSION;
 }
 
 /** Whether a release is older than the one that this server implements. */
 export function isOlderThanOwn(release: Release): boolean {
-  return compareReleases(release, parseRelease(ETCD_VERSION) ?? release) < 0;
+  return compareReleases(release, parseFullRelease(ETCD_VERSION) ?? release) < 0;
 }
 
 /**
@@ -80,12 +61,12 @@ export function nextClusterVersion(
   members: readonly (string | undefined)[],
   target?: string,
 ): string | undefined {
-  const releases = members.map(parseRelease);
+  const releases = members.map(parseFullRelease);
   const known = releases.filter((release) => release !== undefined);
   const [lowest] = known.sort(compareReleases);
   const isComplete = lowest !== undefined && known.length === members.length;
   if (current === undefined) return isComplete ? versionText(lowest) : LOWEST_CLUSTER_VERSION;
-  const running = parseRelease(current);
+  const running = parseFullRelease(current);
   if (!isComplete || running === undefined) return undefined;
   if (target !== undefined) return downgraded(running, lowest, target);
   // A cluster never changes its major version automatically.
@@ -94,7 +75,7 @@ export function nextClusterVersion(
 }
 
 function downgraded(running: Release, lowest: Release, target: string): string | undefined {
-  const release = parseRelease(target);
+  const release = parseFullRelease(target);
   if (release === undefined) throw new DowngradeTargetError();
   if (compareReleases(release, running) === 0) return undefined;
   if (!isOneBelow(release, running) || !isOneBelow(release, lowest)) {
@@ -110,10 +91,10 @@ export function isOneBelow(target: Release, from: Release): boolean {
 
 /** Whether every member is known to run the release that is the target of the downgrade. */
 export function isDowngraded(members: readonly (string | undefined)[], target: string): boolean {
-  const release = parseRelease(target);
+  const release = parseFullRelease(target);
   if (release === undefined) return false;
   return members.every((version) => {
-    const own = parseRelease(version);
+    const own = parseFullRelease(version);
     return own !== undefined && compareReleases(own, release) === 0;
   });
 }
@@ -124,9 +105,7 @@ export function isDowngraded(members: readonly (string | undefined)[], target: s
  * @returns etcd's error message; undefined if the version can be served
  */
 export function clusterVersionRefusal(clusterVersion: string | undefined): string | undefined {
-  const own = parseRelease(ETCD_VERSION);
-  const agreed = parseRelease(clusterVersion);
-  if (own === undefined) throw new Error(`not a version: ${ETCD_VERSION}`);
-  if (agreed === undefined || compareReleases(agreed, own) <= 0) return undefined;
-  return `invalid downgrade; server version is lower than determined cluster version (current-server-version: ${ETCD_VERSION}, determined-cluster-version: ${agreed.major}.${agreed.minor})`;
+  const agreed = parseFullRelease(clusterVersion);
+  if (agreed === undefined || compareVersions(clusterVersion, ETCD_VERSION) <= 0) return undefined;
+  return `invalid downgrade; server version is lower than determined cluster version (current-server-version: ${ETCD_VERSION}, determined-cluster-version: ${seriesText(agreed)})`;
 }

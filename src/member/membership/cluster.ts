@@ -1,3 +1,4 @@
+import { isAtLeast } from '../../base/release.js';
 import type { Backend } from '../../storage/backend/backend.js';
 import { clusterVersionRefusal } from './cluster-version.js';
 import { decodeDowngrade, encodeDowngrade } from './downgrade.js';
@@ -51,8 +52,7 @@ export class Cluster {
 
   /** Whether the cluster version is at least `major.minor`. */
   isAtLeast(major: number, minor: number): boolean {
-    const [ownMajor = 0, ownMinor = 0] = (this.#version ?? '0.0').split('.').map(Number);
-    return ownMajor > major || (ownMajor === major && ownMinor >= minor);
+    return isAtLeast(this.#version, `${major}.${minor}`);
   }
 
   /** The target of the downgrade in progress, `major.minor.0`; undefined outside a downgrade. */

@@ -1,5 +1,6 @@
+import { parseFullRelease, versionText } from '../../base/release.js';
 import { type EtcdErrorName, etcdError } from '../../protocol/proto/errors.js';
-import { isOneBelow, parseRelease, versionText } from './cluster-version.js';
+import { isOneBelow } from './cluster-version.js';
 
 export { decodeDowngrade, encodeDowngrade } from '../../storage/downgrade-row.js';
 
@@ -9,7 +10,7 @@ export { decodeDowngrade, encodeDowngrade } from '../../storage/downgrade-row.js
  * @throws EtcdError WrongDowngradeVersionFormat
  */
 export function parseDowngradeTarget(text: string): string {
-  const release = parseRelease(text) ?? parseRelease(`${text}.0`);
+  const release = parseFullRelease(text) ?? parseFullRelease(`${text}.0`);
   if (release === undefined) throw etcdError('WrongDowngradeVersionFormat');
   return versionText(release);
 }
@@ -26,8 +27,8 @@ export function refusalToDowngrade(
   cluster: DowngradableCluster,
   target: string,
 ): EtcdErrorName | undefined {
-  const running = parseRelease(cluster.version);
-  const release = parseRelease(target);
+  const running = parseFullRelease(cluster.version);
+  const release = parseFullRelease(target);
   if (running === undefined) return 'ClusterVersionUnavailable';
   // etcd 3.4 panics when it applies a downgrade entry.
   if (!cluster.isAtLeast(3, 5)) return 'NotCapable';

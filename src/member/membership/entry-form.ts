@@ -1,3 +1,4 @@
+import { compareReleases, parseFullRelease } from '../../base/release.js';
 import { Request } from '../../protocol/proto/gen/etcdserverpb/etcdserver.js';
 import {
   ClusterMemberAttrSetRequest,
@@ -5,7 +6,6 @@ import {
 } from '../../protocol/proto/gen/membershippb/membership.js';
 import { encodeInternalRequest } from '../../protocol/proto/hot/internal-request.js';
 import { encodeAttributes } from '../../storage/snap/v2-store-json.js';
-import { compareReleases, parseRelease } from './cluster-version.js';
 import { formatId } from './member.js';
 
 /** The name and client URLs that a member publishes to the others. */
@@ -38,9 +38,9 @@ export function entryForm(
   clusterVersion: string | undefined,
   peers: readonly (string | undefined)[],
 ): EntryForm {
-  const cluster = parseRelease(clusterVersion) ?? UNDECIDED;
+  const cluster = parseFullRelease(clusterVersion) ?? UNDECIDED;
   if (compareReleases(cluster, FIRST_WITH_V3) >= 0) return 'v3';
-  const known = peers.map(parseRelease).filter((release) => release !== undefined);
+  const known = peers.map(parseFullRelease).filter((release) => release !== undefined);
   // Choosing v2 is safe even if other members report 3.7. etcd 3.7 can't run beside 3.4, so those
   // members must be etcdkit, which reads both forms.
   if (known.some((release) => compareReleases(release, FIRST_WITH_V3) < 0)) return 'v2';

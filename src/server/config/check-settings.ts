@@ -1,5 +1,6 @@
 import { decodeText } from '../../base/decode-text.js';
 import { type Flags, standsAlone } from '../../base/flags/declaration.js';
+import { isOfSeries, minorOf, parseRelease } from '../../base/release.js';
 import { suggestionsFor } from '../../base/suggestions.js';
 import { fileKeys, findSettings } from './config-file-keys.js';
 import { SERVER_FLAGS } from './flag-table.js';
@@ -36,12 +37,12 @@ function hasFlag(name: string, release: string): boolean {
   const since = FLAGS[name]?.since;
   if (since === undefined) return false;
   if (release === 'etcd') return true;
-  const [, minor = 0, patch = Number.POSITIVE_INFINITY] = release.split('.').map(Number);
+  const { minor = 0, patch = Number.POSITIVE_INFINITY } = parseRelease(release) ?? {};
   if (Object.hasOwn(RETIRED_FLAGS, name)) return hasRetiredFlag(name, minor);
   if ((IGNORED as readonly string[]).includes(name)) return true;
   // The first release has the flag for good, and the others are patches of older ones.
   return since.split(',').some((text, at) => {
-    const [, firstMinor = 0, firstPatch = 0] = text.split('.').map(Number);
+    const { minor: firstMinor = 0, patch: firstPatch = 0 } = parseRelease(text) ?? {};
     return minor === firstMinor ? patch >= firstPatch : at === 0 && minor > firstMinor;
   });
 }
@@ -75,7 +76,7 @@ function refusalOfFlags(
   unknown: UnknownFlags,
   release: string,
 ): StartError | undefined {
-  const mayBeOld = /^(etcd$|3\.[0-5]\b)/.test(release);
+  const mayBeOld = release === 'etcd' || isOfSeries(release, '3.0', '3.5');
   return errorOfFlags(
     argv.filter((each) => !(mayBeOld && CHANGED_FLAGS.test(each))),
     unknown,
@@ -85,7 +86,7 @@ function refusalOfFlags(
 /** @param release such as `3.5.21` or `3.5`, or `etcdkit` */
 function refusalOfFile(bytes: Uint8Array, release: string): StartError | undefined {
   if (release === 'etcdkit') return errorOfFile(bytes, undefined);
-  const minor = Number(release.split('.')[1]);
+  const minor = minorOf(release);
   return errorOfFile(bytes, {
     hasKey: (name) => hasFileKey(name, minor) ?? hasFlag(name, release),
     acceptsEmptyPeerSection: minor < 6,

@@ -1,13 +1,8 @@
 import { errorMessage } from '../../base/errors.js';
+import { compareReleases, parseFullRelease, type Release, seriesText } from '../../base/release.js';
 import type { MemberPlan } from '../../member/bootstrap/bootstrap-options.js';
 import { type InitialCluster, identities } from '../../member/bootstrap/new-member.js';
-import {
-  clusterVersionRefusal,
-  compareReleases,
-  isOlderThanOwn,
-  parseRelease,
-  type Release,
-} from '../../member/membership/cluster-version.js';
+import { clusterVersionRefusal, isOlderThanOwn } from '../../member/membership/cluster-version.js';
 import { formatId, type Member } from '../../member/membership/member.js';
 import type { PeerCalls, PeerVersion } from '../../member/ports/peer-calls.js';
 import type { Member as WireMember } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
@@ -200,17 +195,17 @@ function requireSameFollowing({ endpoint, follow }: Contact, own: FollowConfig |
 function versionToHold(versions: readonly PeerVersion[]): string | undefined {
   const refusal = versions.map(({ cluster }) => clusterVersionRefusal(cluster)).find(Boolean);
   if (refusal !== undefined) throw new JoinError(refusal);
-  const releases = versions.flatMap(({ server }) => parseRelease(server) ?? []);
+  const releases = versions.flatMap(({ server }) => parseFullRelease(server) ?? []);
   if (releases.length === 0) throw new Error('no member answers at its peer URL');
   if (!releases.every(hasLearners)) throw new JoinError('--join needs etcd 3.4 or later');
-  const agreed = versions.flatMap(({ cluster }) => parseRelease(cluster) ?? []);
+  const agreed = versions.flatMap(({ cluster }) => parseFullRelease(cluster) ?? []);
   return limitAt([...releases, ...agreed].filter(hasLearners).sort(compareReleases)[0]);
 }
 
 /** Returns the limit that holds the cluster at a release; undefined if none is needed. */
 export function limitAt(release: Release | undefined): string | undefined {
   if (release === undefined || !hasLearners(release) || !isOlderThanOwn(release)) return undefined;
-  return `${release.major}.${release.minor}`;
+  return seriesText(release);
 }
 
 function hasLearners(release: Release): boolean {

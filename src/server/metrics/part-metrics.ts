@@ -1,4 +1,5 @@
 import { type HistogramInstrument, OutcomeHistograms } from '../../base/metrics/instruments.js';
+import { shortVersion } from '../../base/release.js';
 import type { PromotionMetrics } from '../../member/admin/membership-admin.js';
 import { alarmName } from '../../member/alarm/alarm-name.js';
 import type { AppliedKind } from '../../member/apply/requests.js';
@@ -139,7 +140,7 @@ export function refreshGauges({ server, mvcc }: ServerMetrics, member: LocalMemb
   server.authRevision.set(member.auth.revision);
   for (const series of server.clusterVersion.instruments()) series.set(0);
   if (cluster.version !== undefined) {
-    server.clusterVersion.with(cluster.version.replace(/\.0$/, '')).set(1);
+    server.clusterVersion.with(shortVersion(cluster.version)).set(1);
   }
   for (const series of server.alarms.instruments()) series.set(0);
   for (const { memberID, alarm } of member.alarms.list(AlarmType.NONE)) {

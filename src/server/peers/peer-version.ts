@@ -1,4 +1,4 @@
-import { compareReleases, type Release } from '../../member/membership/cluster-version.js';
+import { compareReleases, parseFullRelease, type Release } from '../../base/release.js';
 
 /** Oldest cluster version that this release supports. */
 export const MIN_CLUSTER_VERSION = '3.0.0';
@@ -14,8 +14,7 @@ const STREAMS_SINCE: Release = { major: 2, minor: 1 };
  * as {@link ASSUMED_VERSION}.
  */
 export function parseVersion(text: string | undefined): Release | undefined {
-  const match = /^(\d+)\.(\d+)\.\d+(?:-[\w.-]*)?(?:\+[\w.-]*)?$/.exec(text || ASSUMED_VERSION);
-  return match === null ? undefined : { major: Number(match[1]), minor: Number(match[2]) };
+  return parseFullRelease(text || ASSUMED_VERSION);
 }
 
 /** Whether members of this version serve streams. */

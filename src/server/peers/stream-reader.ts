@@ -1,7 +1,7 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Counter } from '../../base/metrics.js';
 import type { Timer } from '../../base/platform/time/clock.js';
-import { compareReleases } from '../../member/membership/cluster-version.js';
+import { compareReleases } from '../../base/release.js';
 import { formatId } from '../../member/membership/member.js';
 import { emitDataDirectly } from '../../protocol/net/direct-data.js';
 import { HISTORY_HEADER } from '../../protocol/net/peer-paths.js';

@@ -4,6 +4,7 @@
  */
 
 import { errorMessage } from '../../base/errors.js';
+import { compareVersions } from '../../base/release.js';
 import type { CallOptions } from '../../client/caller.js';
 import { CallError } from '../../client/errors.js';
 import { RpcError } from '../../protocol/proto/errors.js';
@@ -161,7 +162,7 @@ async function resultOf(
   const { area, name, since, changes } = check;
   const about = { area, name, since, seconds: 0 };
   const { clock, version } = trial.server;
-  if (isNewerThan(since, version)) {
+  if (compareVersions(since, version) > 0) {
     return { ...about, state: 'not in this release', detail: `new in ${since}` };
   }
   if (changes !== undefined && !allowed.has(changes)) {
@@ -188,14 +189,6 @@ function failureOf(error: unknown, { expiry }: Trial): Finding {
   // After the deadline, calls fail only because they are cancelled, so report the timeout instead.
   const state = isInconclusive(error) ? 'no answer' : 'missing';
   return expiry ?? { state, detail: safeText(errorMessage(error)) };
-}
-
-/** Whether a feature is newer than the server's version. False if the server reports no version. */
-function isNewerThan(since: string | undefined, version: string | undefined): boolean {
-  if (since === undefined || version === undefined) return false;
-  const [major = 0, minor = 0] = since.split('.').map(Number);
-  const [ownMajor = 0, ownMinor = 0] = version.split('.').map(Number);
-  return major > ownMajor || (major === ownMajor && minor > ownMinor);
 }
 
 /**

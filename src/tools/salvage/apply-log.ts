@@ -1,4 +1,5 @@
 import { type KeyText, keyBytes } from '../../base/bytes.js';
+import { isOfSeries } from '../../base/release.js';
 import { shownKey } from '../../base/shown-key.js';
 import {
   type LoggedRequest,
@@ -199,7 +200,7 @@ async function applyEntries(
   // only the minor release, so this does what most of its patch releases do, and reports a loss.
   const applyAsMostReleases = (entry: LogEntry, logged: LoggedRequest): void => {
     // Nearly all releases of 3.4 accept such a request.
-    const isAccepted = replay.version.startsWith('3.4.');
+    const isAccepted = isOfSeries(replay.version, '3.4');
     lose(
       `entry ${entry.index} is a request that only some patch releases of etcd permit; it is ${isAccepted ? 'applied' : 'left out'}`,
     );

@@ -3,7 +3,6 @@ import {
   clusterVersionRefusal,
   isDowngraded,
   nextClusterVersion,
-  parseRelease,
 } from '../../../src/member/membership/cluster-version.js';
 
 describe('the next cluster version', () => {
@@ -66,9 +65,9 @@ describe('the next cluster version', () => {
   });
 
   it('is computed only from full release numbers, which may have a suffix', () => {
-    expect(parseRelease('3.6.0-rc.1')).toEqual({ major: 3, minor: 6 });
-    expect(parseRelease('3.6')).toBeUndefined();
-    expect(parseRelease('not_decided')).toBeUndefined();
-    expect(parseRelease(undefined)).toBeUndefined();
+    expect(nextClusterVersion(undefined, ['3.6.0-rc.1'])).toBe('3.6.0');
+    for (const version of ['3.6', 'v3.6.0', 'not_decided', '', undefined]) {
+      expect(nextClusterVersion(undefined, [version])).toBe('3.0.0');
+    }
   });
 });

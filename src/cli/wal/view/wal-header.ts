@@ -1,5 +1,6 @@
 import { counted } from '../../../base/counted.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { shortVersion } from '../../../base/release.js';
 import { shownText } from '../../../base/shown-key.js';
 import type { Bounds } from '../../../member/replay/outcomes/outcome.js';
 import { endOf } from '../../../storage/offline/log-coverage.js';
@@ -27,7 +28,7 @@ export async function walHeader({ parts }: WalView): Promise<string[]> {
 function identitySentence({ log, survey }: Parts): string {
   const { memberId, clusterId } = log.reader.outline.identity;
   if (memberId === 0n) return 'The WAL does not say which member wrote it.';
-  const version = (log.facts?.version || survey.version)?.replace(/\.0$/, '');
+  const version = shortVersion(log.facts?.version || survey.version || '');
   const program = log.facts?.path.endsWith('.lmdb') ? 'etcdkit, cluster version' : 'etcd';
   const release = version ? `, ${log.facts ? program : 'version'} ${shownText(version)}` : '';
   const removal = log.facts?.removedMembers.has(memberId)

@@ -1,4 +1,5 @@
 import { silentLogger } from '../../../base/logger.js';
+import { isAtLeast } from '../../../base/release.js';
 import { EtcdError, etcdError } from '../../../protocol/proto/errors.js';
 import {
   AlarmRequest_AlarmAction as AlarmAction,
@@ -252,7 +253,7 @@ export function dependsOnRelease(
   authorizer: Authorizer,
   { kind, request, caller }: AppliedRequest,
 ): boolean {
-  if (kind !== 'txn' || !authorizer.enabled || Number(version.split('.')[1]) >= 7) return false;
+  if (kind !== 'txn' || !authorizer.enabled || isAtLeast(version, '3.7')) return false;
   const isRefused = (txn: TxnRequest) =>
     refusalOf(() => authorizer.requireTxn(caller, txn)) !== undefined;
   const checked = ({ request }: RequestOp): RequestOp => {
@@ -272,7 +273,7 @@ export function dependsOnRelease(
  * was active. From that alarm to their next start, etcd 3.4 and early releases of 3.5 check none.
  */
 export function maySkipPermissions(version: string, logged: AppliedRequest): boolean {
-  return !(Number(version.split('.')[1]) >= 6) && !needsSpace(logged);
+  return !isAtLeast(version, '3.6') && !needsSpace(logged);
 }
 
 function alarmsOf(facts: StoredFacts | undefined): AlarmStore {

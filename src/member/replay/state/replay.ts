@@ -2,6 +2,7 @@ import { asBuffer, EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../..
 import { silentLogger } from '../../../base/logger.js';
 import { bcryptPasswordHasher } from '../../../base/platform/passwords/bcrypt-password-hasher.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { isOfSeries } from '../../../base/release.js';
 import { finish } from '../../../base/steps.js';
 import { EtcdError } from '../../../protocol/proto/errors.js';
 import { AlarmType, type TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
@@ -177,7 +178,7 @@ export class Replay {
     await backend.commit();
     // etcd 3.4 never writes the row `confState`. Some of its patch releases conclude from that row
     // that a later release wrote the database, so it is removed.
-    if (this.version.startsWith('3.4.')) backend.delete('meta', keyBytes('confState'));
+    if (isOfSeries(this.version, '3.4')) backend.delete('meta', keyBytes('confState'));
     if (backend instanceof PassingBackend) return this.#options.onRows(backend.takeRows());
     const snapshot = await backend.snapshot();
     try {

@@ -4,6 +4,7 @@ import { isSystemError } from '../../../base/platform/errno.js';
 import type { FileTree } from '../../../base/platform/files/file-tree.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { readWhole } from '../../../base/platform/files/whole-file.js';
+import { isOfSeries } from '../../../base/release.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { formatId } from '../../../member/membership/member.js';
@@ -24,7 +25,7 @@ const TELLING_BUMP = 100_000_000n;
  * fails on that question.
  */
 export function isTellingBump({ manifest }: RecoveredSnapshot, bumpRevision: bigint): boolean {
-  return bumpRevision >= TELLING_BUMP && !manifest?.serverVersion.startsWith('3.4.');
+  return bumpRevision >= TELLING_BUMP && !isOfSeries(manifest?.serverVersion, '3.4');
 }
 
 /**

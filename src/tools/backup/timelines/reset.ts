@@ -1,3 +1,4 @@
+import { isOfSeries } from '../../../base/release.js';
 import type { Manifest } from '../manifest.js';
 import { type Chain, lastMillis } from '../segments/chain.js';
 import { earlierTimelines, restorableChains, type StoreTimeline } from '../timelines.js';
@@ -111,7 +112,7 @@ function fewestEntries({ revision, compactRevision, serverVersion }: Manifest): 
   // compaction and a backup.
   const clusterVersion = 1;
   // Before 3.5, the index of a compaction is stored only with the next write.
-  const compaction = /^3\.[0-4]\./.test(serverVersion) ? 0 : 1;
+  const compaction = isOfSeries(serverVersion, '3.0', '3.4') ? 0 : 1;
   return FOUNDING_ENTRIES + writes + clusterVersion + compaction;
 }
 

@@ -1,3 +1,4 @@
+import { parseRelease, seriesText } from '../../../base/release.js';
 import { EtcdError } from '../../../protocol/proto/errors.js';
 import { DowngradeRequest_DowngradeAction as Action } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { HealthCheckResponse_ServingStatus as Serving } from '../../../protocol/proto/gen/health/v1/health.js';
@@ -20,7 +21,7 @@ export const MAINTENANCE: Area = {
       name: 'a server reports its version, leader and size',
       async run({ client, options }) {
         const { version, leader, dbSize, raftTerm } = await client.maintenance.status(options);
-        expectThat(/^\d+\.\d+\.\d+/.test(version), `the version is "${version}"`);
+        expectThat(parseRelease(version)?.patch !== undefined, `the version is "${version}"`);
         expectThat(leader !== 0n, 'it names no leader');
         expectThat(dbSize > 0, 'the size of the database is 0');
         expectThat(raftTerm > 0, 'the Raft term is 0');
@@ -77,9 +78,10 @@ export const MAINTENANCE: Area = {
       name: 'a downgrade can be validated',
       since: '3.5',
       async run({ client, options, server }) {
-        const [major, minor] = (server.version ?? '').split('.').map(Number);
-        if (major === undefined || minor === undefined) throw new NotCheckable('unknown version');
-        const request = { action: Action.VALIDATE, version: `${major}.${minor - 1}` };
+        const release = parseRelease(server.version);
+        if (release === undefined) throw new NotCheckable('unknown version');
+        const version = seriesText({ ...release, minor: release.minor - 1 });
+        const request = { action: Action.VALIDATE, version };
         await client.maintenance.downgrade(request, options).catch((error: unknown) => {
           // Accept a refusal: the cluster may run an older version than this member, or be
           // downgraded already.

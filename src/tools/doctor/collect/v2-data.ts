@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { isAtLeast, isOfSeries } from '../../../base/release.js';
 import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
 import { bytesOf } from '../../../protocol/proto/text/message-schema.js';
 import { committedSnapshots } from '../../../storage/offline/log-coverage.js';
@@ -29,10 +30,13 @@ export async function v2DataOf(
   clusterVersion = '',
 ): Promise<V2Facts | undefined> {
   const { reader, files } = member;
-  const minor = Number(clusterVersion.split('.')[1]);
-  if (reader === undefined || files.program !== 'etcd' || minor >= 6) return undefined;
+  if (reader === undefined || files.program !== 'etcd' || isAtLeast(clusterVersion, '3.6')) {
+    return undefined;
+  }
   const { index, paths } = await startingStore(fs, member);
   const written = new Set<string>();
+  // etcd 3.4 logs a v2 read for each check of its health, and is upgraded to 3.5 first.
+  const countsReads = isOfSeries(clusterVersion, '3.5');
   let requests = 0;
   await reader.entries(
     (entry) => {
@@ -41,8 +45,7 @@ export async function v2DataOf(
       const request = v2RequestOf(decodeEntryContent(entry));
       if (request === undefined) return;
       const isWrite = v2KindOf(request) === 'v2';
-      // etcd 3.4 logs a v2 read for each check of its health, and is upgraded to 3.5 first.
-      if (isWrite || (minor === 5 && READS.has(v2KindOf(request)))) requests += 1;
+      if (isWrite || (countsReads && READS.has(v2KindOf(request)))) requests += 1;
       const path = bytesOf(request, 'Path').toString();
       if (isWrite && written.size < MAX_PATHS && !OWN_PATH.test(path)) written.add(path);
     },

@@ -3,6 +3,7 @@
  * too far apart, and upgrades or downgrades that etcd refuses.
  */
 
+import { minorOf } from '../../../base/release.js';
 import type { Facts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import { labelOf } from '../series/metrics.js';
@@ -12,7 +13,7 @@ import { othersText, type Subject, type SubjectRule } from '../subjects.js';
 import type { Rule, Step, Verdict } from '../verdict.js';
 
 /** Releases with a data inconsistency bug, as announced by etcd's maintainers. */
-const INCONSISTENT = /^3\.5\.[0-2]$/;
+const INCONSISTENT = ['3.5.0', '3.5.1', '3.5.2'];
 /** During an upgrade, members may differ by one minor version. */
 const MAX_MINOR_DIFFERENCE = 1;
 
@@ -24,7 +25,7 @@ export const versions: Rule = (facts) => {
   const evidence = servers.map(({ name, version }) => `${name}: ${version}`);
   const minors = servers.map(({ version }) => minorOf(version));
   const found: Verdict[] = [];
-  if (servers.some(({ version }) => INCONSISTENT.test(version))) {
+  if (servers.some(({ version }) => INCONSISTENT.includes(version))) {
     found.push({
       id: 'version-unsafe',
       title: 'etcd 3.5.0 to 3.5.2 can write different data on different members after a crash',
@@ -42,8 +43,6 @@ export const versions: Rule = (facts) => {
   }
   return found;
 };
-
-const minorOf = (version: string): number => Number(version.split('.')[1]);
 
 /**
  * Reports a member whose release is older than its cluster's, or more than one step ahead of it.

@@ -1,3 +1,4 @@
+import { compareVersions, isAtLeast } from '../../../base/release.js';
 import type { BackendSnapshot } from '../../../storage/backend/backend.js';
 import { decodeDowngrade } from '../../../storage/downgrade-row.js';
 
@@ -45,7 +46,7 @@ export function exportedVersions(
   const downgrade = decodeDowngrade(read('cluster', 'downgrade') ?? '{}');
   const hasPeers = [...snapshot.range('members', Buffer.alloc(1), undefined, 2)].length > 1;
   const target = wanted ?? defaultTarget(downgrade ?? (hasPeers ? cluster : undefined));
-  const isTooNew = (version: string | undefined): boolean => minorOf(version) > minorOf(target);
+  const isTooNew = (version: string | undefined): boolean => compareVersions(version, target) > 0;
 
   const leftOut = new Set<string>();
   if (isTooNew(cluster)) leftOut.add('cluster/clusterVersion');
@@ -60,8 +61,7 @@ export function exportedVersions(
   // later, and the copy in the `.snap` file is left out. An older release then finds no cluster
   // version that is too new for it, so a cluster whose members are all exported together can also
   // start on such a release.
-  const isInDatabaseOnly =
-    minorOf(cluster) > minorOf('3.5') && storage !== undefined && !isTooNew(storage);
+  const isInDatabaseOnly = isAtLeast(cluster, '3.6') && storage !== undefined && !isTooNew(storage);
   return {
     target,
     leftOut,
@@ -77,11 +77,6 @@ export function exportedVersions(
  *   one member, because that decides the cluster version anew when it starts.
  */
 function defaultTarget(needed: string | undefined): ExportTarget {
-  const minor = Math.max(minorOf(needed), minorOf('3.5'));
-  return EXPORT_TARGETS.findLast((target) => minorOf(target) <= minor) ?? '3.5';
-}
-
-/** Returns the second number of a version such as `3.6.0`, or 0 if there is none. */
-function minorOf(version: string | undefined): number {
-  return Number(version?.split('.')[1]) || 0;
+  if (!isAtLeast(needed, '3.5')) return '3.5';
+  return EXPORT_TARGETS.findLast((target) => isAtLeast(needed, target)) ?? '3.5';
 }

@@ -1,4 +1,5 @@
 import { isError } from '../../../base/errors.js';
+import { isOfSeries } from '../../../base/release.js';
 import type { HttpServer } from '../../../client/http-request.js';
 
 /*
@@ -24,7 +25,7 @@ interface V2Node {
  * false if it does not serve that API at this endpoint.
  */
 export async function servesV2Keys(server: HttpServer, serverVersion: string): Promise<boolean> {
-  return /^3\.[0-5]\./.test(serverVersion) && findsV2Keys(server, '');
+  return isOfSeries(serverVersion, '3.0', '3.5') && findsV2Keys(server, '');
 }
 
 /** Like {@link servesV2Keys}, for the keys with a prefix, and a server of any release. */

@@ -1,4 +1,5 @@
 import { keyBytes } from '../../../base/bytes.js';
+import { isOfSeries } from '../../../base/release.js';
 import { decodeConfState } from '../../../member/apply/conf-state-json.js';
 import { loadV2Members } from '../../../member/bootstrap/logged-membership.js';
 import { Cluster } from '../../../member/membership/cluster.js';
@@ -18,7 +19,7 @@ import type { StateFiles } from './state-files.js';
  * These releases take their members from the v2 store. The list in their database can be wrong: it
  * may keep the old cluster's members after a restore, or miss a promotion.
  */
-const USES_V2_STORE = /^3\.[0-5]\./;
+const usesV2Store = (version: string): boolean => isOfSeries(version, '3.0', '3.5');
 
 /** Returns the members after the last committed entry, sorted by id. */
 export async function storedMembers(
@@ -28,7 +29,7 @@ export async function storedMembers(
   const { facts, wal, report } = files;
   const cluster = new Cluster(0n, 0n, backend);
   cluster.restore();
-  if (facts !== undefined && USES_V2_STORE.test(version) && !facts.path.endsWith('.lmdb')) {
+  if (facts !== undefined && usesV2Store(version) && !facts.path.endsWith('.lmdb')) {
     const logged = await membersOfV2Store(files);
     if (logged !== undefined) return logged;
     if (!agreesWithRaft(cluster.members(), await raftMembers(files))) {

@@ -7,6 +7,7 @@
 import { hostname } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 import type { Fs } from '../../../../base/platform/files/fs.js';
+import { parseRelease } from '../../../../base/release.js';
 import { pathOnMachine } from '../../../pods/volumes.js';
 import type { Word } from '../../../pods/written.js';
 import { settingOf } from '../../settings.js';
@@ -313,17 +314,15 @@ function releaseRefusals(
   release: string,
   knowledge: SettingKnowledge,
 ): Invalid[] {
-  const minor = release.split('.')[1];
+  const minor = parseRelease(release)?.minor;
   if (minor === undefined) return [];
   const values = new Map(
     settings.map((each) => [each.name, isUnresolved(each) ? '' : (each.value ?? '')]),
   );
   const isInFile = settings.some(({ spelling }) => !/^(-|ETCD_)/.test(spelling));
-  return knowledge
-    .refusalsOfRelease(values, Number(minor), isInFile)
-    .map(({ name, ...refusal }) => {
-      return { setting: settingOf({ settings }, name), ...refusal };
-    });
+  return knowledge.refusalsOfRelease(values, minor, isInFile).map(({ name, ...refusal }) => {
+    return { setting: settingOf({ settings }, name), ...refusal };
+  });
 }
 
 function uncheckedIn(

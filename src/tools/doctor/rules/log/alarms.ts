@@ -1,5 +1,6 @@
 /** The rules for alarms and clocks in server logs. A member that answers is asked instead. */
 
+import { isOfSeries } from '../../../../base/release.js';
 import { commandLine } from '../../advice.js';
 import type { AlarmKind, Facts } from '../../facts.js';
 import type { LogEvent } from '../../log-facts.js';
@@ -21,7 +22,7 @@ function currentAlarms(facts: Facts, kind: AlarmKind): { author: Author; event: 
   return authorsIn(facts).flatMap((author) => {
     const event = author.log.alarms[kind];
     const logsDisarming =
-      /^3\.[45]\./.test(author.log.version ?? '') &&
+      isOfSeries(author.log.version, '3.4', '3.5') &&
       (event?.lastTime ?? 0) >= (author.log.run.startTime ?? 0);
     return event && (logsDisarming || isCurrent(author.log, event)) ? { author, event } : [];
   });

@@ -4,6 +4,7 @@
  */
 
 import { listText } from '../../../../base/list-text.js';
+import { minorOf } from '../../../../base/release.js';
 import { commandLine } from '../../advice.js';
 import type { Facts } from '../../facts.js';
 import {
@@ -75,7 +76,7 @@ function separateCluster(author: Author, facts: Facts): Verdict | undefined {
 function skippedVersion(author: Author): Verdict | undefined {
   const { version, clusterVersion } = author.log;
   if (version === undefined || clusterVersion === undefined) return undefined;
-  const step = Number(version.split('.')[1]) - Number(clusterVersion.split('.')[1]);
+  const step = minorOf(version) - minorOf(clusterVersion);
   // A start replays old changes of the cluster version, so only an earlier run proves the last one.
   if (step <= 1 || author.log.former === undefined) return undefined;
   return {
