@@ -59,7 +59,7 @@ const JSON_COMMANDS = `get /app/ --prefix
   role get reader
   history /app/ --prefix
   diff snapshot.db
-  undelete /app/ --at=40 --dry-run
+  undelete /app/ --rev=40 --dry-run
   import deleted.jsonl
   top data
   top &
@@ -91,7 +91,7 @@ const JSON_COMMANDS = `get /app/ --prefix
   backup list plain
   backup verify plain --drill
   backup restore plain --data-dir=restored
-  backup restore plain --into=ENDPOINT --prefix=/app/ --dry-run
+  backup restore plain --to=ENDPOINT --prefix=/app/ --dry-run
   backup run --to=new-backups
   backup follow --to=new-changes &
   wal replay restored --to=ENDPOINT --speed=max

@@ -7,7 +7,6 @@
 import {
   existsSync,
   lstatSync,
-  readdirSync,
   readlinkSync,
   realpathSync,
   renameSync,
@@ -141,29 +140,15 @@ function linkTarget(path: string): string | undefined {
 }
 
 /**
- * Called after npm has installed this package. Releases up to 0.1.0 made npm install links with
- * etcd's program names, and an update removes those links, so this function creates them again. If
- * the package is a dependency of a project, it links every name that no other program uses. In a
- * global installation, it links only the names that one of those releases had installed. These
- * names can be recognized because during an update npm renames the old links to `.NAME-RANDOM` and
- * deletes them only when the installation ends.
+ * Links every name that no other program uses, for the npm scripts of a project that has this
+ * package as a dependency.
  * @param root directory of the installed package
- * @param isGlobal whether npm installs the package globally
  * @returns the names that were linked
  */
-export function keepNames(root: string, isGlobal: boolean): DropInName[] {
+export function linkInProject(root: string): DropInName[] {
   const modules = dirname(root);
   // Outside `node_modules`, this is `npm install` in a checkout of etcdkit itself: link nothing.
   if (basename(modules) !== 'node_modules') return [];
-  const directory = isGlobal ? resolve(modules, '../../bin') : join(modules, '.bin');
-  const programs = join(root, 'bin');
-  const files = readdirSync(directory);
-  const hadName = (name: DropInName): boolean =>
-    files.some(
-      (file) =>
-        file.startsWith(`.${name}-`) &&
-        linkTarget(join(directory, file)) === join(programs, `${name}.js`),
-    );
-  const wanted = isGlobal ? DROP_IN_NAMES.filter(hadName) : DROP_IN_NAMES;
-  return wanted.filter((name) => linkName(name, { programs, directory }) === 'linked');
+  const options = { programs: join(root, 'bin'), directory: join(modules, '.bin') };
+  return DROP_IN_NAMES.filter((name) => linkName(name, options) === 'linked');
 }

@@ -83,8 +83,6 @@ export interface StartServerOptions {
   readonly stdout?: (text: string) => void;
   /** The implementation of the gRPC server if `--grpc-transport` is not set. */
   readonly transport?: TransportKind | undefined;
-  /** @deprecated Has no effect: only `--threads` starts connection threads. */
-  readonly cores?: number | undefined;
   /**
    * Set if the server runs on a copy of data that must not change. All writes are then refused with
    * this text as the reason, and leases do not expire.

@@ -1,53 +1,52 @@
 import {
+  copyFileSync,
   existsSync,
   mkdirSync,
-  readFileSync,
-  readlinkSync,
+  readdirSync,
   realpathSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { expect, it } from 'vitest';
-import { DROP_IN_NAMES, keepNames } from '../../src/cli/drop-in-names.js';
+import { DROP_IN_NAMES, linkInProject } from '../../src/cli/drop-in-names.js';
 import { binaryPath } from '../support/binary.js';
 import { tempDir } from '../support/temp-dir.js';
 
-/** Creates an npm prefix in which the package is installed. Its programs are empty files. */
-async function installation(...parts: string[]) {
+/** Creates a project in which the package is installed. Its programs are empty files. */
+async function installation() {
   const prefix = await tempDir();
-  const root = join(prefix, ...parts, 'node_modules/etcdkit');
+  const root = join(prefix, 'node_modules/etcdkit');
   mkdirSync(join(root, 'bin'), { recursive: true });
   for (const name of DROP_IN_NAMES) writeFileSync(join(root, 'bin', `${name}.js`), '');
   return { prefix, root };
 }
-
-it('keeps the names that an earlier release had installed globally', async () => {
-  const { prefix, root } = await installation('lib');
-  const bin = join(prefix, 'bin');
-  mkdirSync(bin);
-  symlinkSync('../lib/node_modules/etcdkit/bin/etcd.js', join(bin, '.etcd-x1y2z3'));
-  symlinkSync('../lib/node_modules/etcdkit/bin/etcdctl.js', join(bin, '.etcdctl-x1y2z3'));
-  symlinkSync('../lib/node_modules/other/bin/etcdutl.js', join(bin, '.etcdutl-x1y2z3'));
-  writeFileSync(join(bin, 'etcdctl'), 'of another program');
-
-  expect(keepNames(root, true)).toEqual(['etcd']);
-  expect(readlinkSync(join(bin, 'etcd'))).toBe('../lib/node_modules/etcdkit/bin/etcd.js');
-  expect(readFileSync(join(bin, 'etcdctl'), 'utf8')).toBe('of another program');
-  expect(existsSync(join(bin, 'etcdutl'))).toBe(false);
-});
 
 it('links all unused names when the package is installed in a project', async () => {
   const { prefix, root } = await installation();
   const bin = join(prefix, 'node_modules/.bin');
   mkdirSync(bin);
   writeFileSync(join(bin, 'etcdctl'), 'of another package');
-  expect(keepNames(root, false)).toEqual(DROP_IN_NAMES.filter((name) => name !== 'etcdctl'));
+  expect(linkInProject(root)).toEqual(DROP_IN_NAMES.filter((name) => name !== 'etcdctl'));
+});
+
+it('links names after an installation into a project, but none after a global one', async () => {
+  const { prefix, root } = await installation();
+  const bin = join(prefix, 'node_modules/.bin');
+  mkdirSync(bin);
+  const script = join(root, 'bin/after-install.js');
+  copyFileSync(join(dirname(binaryPath('etcdkit')), 'after-install.js'), script);
+  symlinkSync(join(dirname(binaryPath('etcdkit')), '../dist'), join(root, 'dist'));
+
+  await execa(process.execPath, [script], { env: { npm_config_global: 'true' } });
+  expect(readdirSync(bin)).toEqual([]);
+  await execa(process.execPath, [script], { env: { npm_config_global: '' } });
+  expect(readdirSync(bin).sort()).toEqual(DROP_IN_NAMES.toSorted());
 });
 
 it('links nothing when the project itself is installed', async () => {
-  expect(keepNames(await tempDir(), false)).toEqual([]);
+  expect(linkInProject(await tempDir())).toEqual([]);
 });
 
 it('adds and removes the names beside etcdkit and does not change other programs', async () => {

@@ -8,6 +8,7 @@ import { sourceAndIndex } from '../../src/cli/wal/log-flags.js';
 import { chosenRevisions, REVISION_FLAGS } from '../../src/cli/wal/revision-range.js';
 import WalFollow from '../../src/commands/wal/follow.js';
 import WalReplay from '../../src/commands/wal/replay.js';
+import { runLine } from '../support/run-command.js';
 
 const DIRECTORY = new URL('../../src/commands/', import.meta.url);
 const commands = new Map<string, typeof BaseCommand>();
@@ -22,16 +23,14 @@ function parse(words: string, ...argv: string[]) {
   return parseArguments(flags, argv);
 }
 
-describe('an earlier name of a flag', () => {
+describe('a second name of a flag', () => {
   it.each([
-    ['undelete', 'at', 'rev'],
-    ['undelete', 'to-revision', 'rev'],
-    ['backup restore', 'to-revision', 'rev'],
-    ['backup restore', 'to-time', 'time'],
-    ['history', 'to', 'end-rev'],
-  ])('%s --%s means --%s', (words, earlier, name) => {
-    expect(parse(words, `--${earlier}`, '7')).toEqual(parse(words, `--${name}=7`));
-    expect(commands.get(words)?.flags).not.toHaveProperty([earlier]);
+    ['history', 'since-time', 'since'],
+    ['history', 'last', 'limit'],
+    ['wal grep', 'data-dir', 'from'],
+  ])('%s --%s means --%s', (words, alias, name) => {
+    expect(parse(words, `--${alias}`, '7')).toEqual(parse(words, `--${name}=7`));
+    expect(commands.get(words)?.flags).not.toHaveProperty([alias]);
   });
 
   it('wal follow and wal replay take a number in --from as --start-index', () => {
@@ -43,23 +42,16 @@ describe('an earlier name of a flag', () => {
     }
   });
 
-  it('works with serve --read-only', () => {
-    const command = (name: string) => readOnlyCommand(['--read-only=f', name, '7', '--debug']);
-    expect(command('--rev')).toMatchObject({ sourceFlags: { rev: 7 }, flags: ['--debug'] });
-    expect(command('--at-rev')).toEqual(command('--rev'));
-    expect(command('-to-revision')).toEqual(command('--rev'));
-  });
-
   it('is named in errors as it was typed', () => {
-    expect(() => parse('undelete', '--at=x')).toThrow('invalid argument "x" for "--at" flag');
+    expect(() => parse('history', '--last=x')).toThrow('invalid argument "x" for "--last" flag');
   });
 
-  it('must not contradict the current name', () => {
-    expect(() => parse('undelete', '--at=5', '--rev=6')).toThrow(
-      '--at is the same flag, and is set to 5',
+  it('must not contradict the first name', () => {
+    expect(() => parse('history', '--last=5', '--limit=6')).toThrow(
+      '--last is the same flag, and is set to 5',
     );
-    expect(parse('undelete', '--at=5', '--rev=5').flags.rev).toBe(5);
-    expect(parse('undelete', '--rev=5', '--rev=6').flags.rev).toBe(6);
+    expect(parse('history', '--last=5', '--limit=5').flags.limit).toBe(5n);
+    expect(parse('history', '--limit=5', '--limit=6').flags.limit).toBe(6n);
   });
 
   it('is not the name of another flag', () => {
@@ -71,6 +63,33 @@ describe('an earlier name of a flag', () => {
       expect(names, words).toEqual([...new Set(names)]);
     }
   });
+});
+
+it('serve --read-only separates the flags of its source from those of the server', () => {
+  const command = (name: string) => readOnlyCommand(['--read-only=f', name, '7', '--debug']);
+  expect(command('--rev')).toMatchObject({ sourceFlags: { rev: 7 }, flags: ['--debug'] });
+  expect(command('-rev')).toEqual(command('--rev'));
+});
+
+it.each([
+  ['undelete /a', '--at 7', '--rev 7'],
+  ['undelete /a', '--at 10m', '--time 10m'],
+  ['get /a', '--at-rev 7', '--rev 7'],
+  ['backup restore backups', '--to-revision 7', '--rev 7'],
+  ['backup restore backups', '--to-time 14:05', '--time 14:05'],
+  ['history /a', '--to 7', '--end-rev 7'],
+  ['history /a', '--encryption-config keys.yaml', '--encryption-provider-config keys.yaml'],
+])('%s refuses %s, and suggests %s', async (command, typed, meant) => {
+  const endpoints = '--endpoints 127.0.0.1:1';
+  const { exitCode, stderr } = await runLine(
+    'etcdkit',
+    `${command} ${typed} ${endpoints}`.split(' '),
+  );
+  expect(exitCode).not.toBe(0);
+  expect(String(stderr)).toBe(
+    `Error: unknown flag: ${typed.split(' ')[0]}\nDid you mean:\n  etcdkit ${command} ${meant} ${endpoints}\n`,
+  );
+  expect(() => parse(command.replace(/ \S+$/, ''), ...meant.split(' '))).not.toThrow();
 });
 
 describe('a range of revisions', () => {

@@ -82,8 +82,8 @@ describe('backup follow', () => {
   it('makes it possible to restore a revision or a time', async () => {
     const [, second, third] = states;
     for (const [name, flag, value] of [
-      ['by-revision', `--to-revision=${second?.revision}`, '1'],
-      ['by-time', `--to-time=${third?.time}`, '2'],
+      ['by-revision', `--rev=${second?.revision}`, '1'],
+      ['by-time', `--time=${third?.time}`, '2'],
     ] as const) {
       const directory = join(root.path, name);
       const { stderr, exitCode } = await restore(flag, `--data-dir=${directory}`);
@@ -135,7 +135,7 @@ describe('backup restore', () => {
     await client.kv.deleteRange({ key: Buffer.from('/app/gone') });
     await put('/app/key', 'newer');
     await put('/app/new', 'value');
-    const into = [`--into=${etcd.endpoint}`, '--prefix=/app/'];
+    const into = [`--to=${etcd.endpoint}`, '--prefix=/app/'];
     const summary = '1 added, 0 changed, 1 conflicts, 0 unchanged, 1 created since the backup\n';
     const shown = await restore(...into, '--dry-run');
     expect(shown).toMatchObject({
@@ -161,11 +161,11 @@ describe('backup restore', () => {
   });
 
   it.each([
-    [['--to-revision=999'], 'the backups do not have revision 999'],
-    [['--to-time=2020-01-01T00:00:00Z'], 'no backup was complete at 2020-01-01T00:00:00.000Z'],
-    [['--to-time=someday'], 'invalid --time "someday"'],
-    [['--prefix=/app/'], '--prefix needs --into'],
-    [['--into=127.0.0.1:1'], '--into needs the --prefix'],
+    [['--rev=999'], 'the backups do not have revision 999'],
+    [['--time=2020-01-01T00:00:00Z'], 'no backup was complete at 2020-01-01T00:00:00.000Z'],
+    [['--time=someday'], 'invalid --time "someday"'],
+    [['--prefix=/app/'], '--to with the endpoint or context:NAME of a running cluster'],
+    [['--to=127.0.0.1:1'], 'needs the --prefix'],
   ])('refuses %s', async (flags, message) => {
     const { stderr, exitCode } = await restore(...flags);
     expect(stderr).toContain(message);

@@ -82,7 +82,7 @@ revision ${first + 2} h/ab: created, 5 bytes
     const prefix = await run(['history', 'h/', '--prefix', '--summary', ...source]);
     expect(prefix.stdout.split('\n')[0]).toBe(compacted.split('\n')[1]);
   }
-  const early = await run(['history', 'h/a', '--to', String(first)]);
+  const early = await run(['history', 'h/a', '--end-rev', String(first)]);
   expect(early).toMatchObject({
     stdout: `no change is known up to revision ${first}\n`,
     stderr: expect.stringContaining('compacted'),

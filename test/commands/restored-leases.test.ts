@@ -35,13 +35,13 @@ async function scene() {
   const made = await runCommand(BackupRun, [`--endpoints=${own.endpoint}`, `--to=${backups}`]);
   expect(made.exitCode).toBe(0);
   const restore = (into: { endpoint: string }, ...flags: string[]) =>
-    runCommand(BackupRestore, [backups, `--into=${into.endpoint}`, '--prefix=/events/', ...flags]);
+    runCommand(BackupRestore, [backups, `--to=${into.endpoint}`, '--prefix=/events/', ...flags]);
   const undelete = (from: string, ...flags: string[]) =>
     runCommand(Undelete, [`--endpoints=${other.endpoint}`, '/events/', `--from=${from}`, ...flags]);
   return { own, other, backups, restore, undelete };
 }
 
-describe('backup restore --into', () => {
+describe('backup restore --to', () => {
   it('carries leases into another cluster, unless it is told not to', async () => {
     const { other, restore } = await scene();
     expect((await restore(other, '--dry-run')).exitCode).toBe(0);

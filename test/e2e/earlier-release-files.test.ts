@@ -84,7 +84,10 @@ async function runInDirectory(directory: string, argv: readonly string[], option
 }
 
 /** Returns a recorded command line after the upgrade steps that the changelog has for it. */
-function upgraded(argv: readonly string[]): readonly string[] {
+function upgraded(recorded: readonly string[]): readonly string[] {
+  const argv = recorded.map((word) =>
+    word.replace(/^--at=/, '--rev=').replace(/^--into=/, '--to='),
+  );
   const line = argv.join(' ');
   // These plans have keys in conflict.
   if (/^(undelete|backup restore) .*--dry-run/.test(line)) return [...argv, '--keep-existing'];
@@ -187,7 +190,7 @@ describe.each(outermost(RECORDED_RELEASES))('release %s:', (name) => {
     });
 
     it.each([
-      { state: middle, flags: [`--to-revision=${middle.revision}`] },
+      { state: middle, flags: [`--rev=${middle.revision}`] },
       { state: last, flags: [] },
     ])('restores revision $state.revision', async ({ state, flags }) => {
       const restored = path(`${store}-${state.revision}`);

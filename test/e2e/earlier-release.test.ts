@@ -30,6 +30,14 @@ const RELEASES = [
   })),
 ];
 
+/** What the changelog lists as removed. The manual has shown none of it. */
+const REMOVED_FIELDS = ['backendBusyBatchMillis'];
+const REMOVED_FLAG = /^--(at|at-rev|to-revision|to-time|encryption-config|into)=/;
+
+function isRemoved(command: string, word: string): boolean {
+  return REMOVED_FLAG.test(word) || (command === 'etcdkit history' && word.startsWith('--to='));
+}
+
 function expectMembers(object: unknown, names: readonly string[]): void {
   expect(names.filter((name) => !(name in Object(object)))).toEqual([]);
 }
@@ -58,7 +66,8 @@ describe.each(RELEASES)('everything that release $name had still exists:', (rele
   it('configuration fields and flags of the server', async () => {
     const parsed = library.parseServerConfig([], {}, () => '');
     if (parsed.kind === 'exit') throw new Error(parsed.stderr);
-    expectMembers(parsed.config, offered.configuration);
+    const fields = offered.configuration.filter((name: string) => !REMOVED_FIELDS.includes(name));
+    expectMembers(parsed.config, fields);
     const isUnknown = (flag: string): boolean => {
       const result = library.parseServerConfig([`--${flag}=`, '--version'], {}, () => '');
       return result.kind === 'exit' && result.stderr.includes('flag provided but not defined');
@@ -151,7 +160,7 @@ describe('the commands and flags of earlier releases', () => {
   /** One line for each command, with the flags of all releases. */
   const lines = [...commands].map((command) => {
     const words = later.flatMap(({ commandLines }) => commandLines[command]?.split(' ') ?? []);
-    return [command, [...new Set(words)].join(' ')];
+    return [command, [...new Set(words)].filter((word) => !isRemoved(command, word)).join(' ')];
   });
 
   it.concurrent.each(lines)('%s', async (command, flags) => {

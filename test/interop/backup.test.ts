@@ -105,7 +105,7 @@ describe.skipIf(!hasRealEtcd)('the changes of a real etcd', () => {
     expect(hash).toBe(model.hash(revision, 0));
     for (const format of ['etcd', 'etcdkit']) {
       const directory = join(root, format);
-      const flags = [`--to-revision=${revision}`, `--data-dir=${directory}`, `--format=${format}`];
+      const flags = [`--rev=${revision}`, `--data-dir=${directory}`, `--format=${format}`];
       expect((await runCommand(BackupRestore, [backups, ...flags])).exitCode).toBe(0);
       const restored =
         format === 'etcd'

@@ -149,7 +149,7 @@ async function deleteAndRestore({ api, directory, url, encryption, run }: Site):
   expect((await run(Undelete, '--namespace=depot')).stderr).toContain('since its compaction');
   const fromBackup = [
     backups,
-    `--into=${url}`,
+    `--to=${url}`,
     '--namespace=depot',
     `--encryption-provider-config=${encryption}`,
   ];

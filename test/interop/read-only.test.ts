@@ -192,7 +192,7 @@ describe.skipIf(!hasRealEtcd)('a read-only server', () => {
 
   it('shows an earlier revision as the current one, and leaves the source as it is', async () => {
     const before = await readFile(snapshot);
-    const past = await serveReadOnly(snapshot, '--at-rev', String(revision - 20));
+    const past = await serveReadOnly(snapshot, '--rev', String(revision - 20));
     const earlier = new Client({ endpoints: [past.endpoint] });
     try {
       const range = ALL_KEYS;
@@ -211,7 +211,7 @@ describe.skipIf(!hasRealEtcd)('a read-only server', () => {
     const { exitCode, stderr } = await startBinary('etcdkit', [
       'serve',
       `--read-only=${snapshot}`,
-      '--at-rev=3',
+      '--rev=3',
     ]).done;
     expect(stderr).toBe(
       `Error: ${snapshot}: it has no revision 3: those left are ${revision - 60} to ${revision}\n`,

@@ -151,7 +151,7 @@ it('a restore of keys deletes newer ones on request, and only under a prefix tha
   await change('a/k=1');
   await succeed(`snapshot save ${file} --endpoints=${endpoint}`);
   await change('a/new=1', 'a/raced=1', 'b/outside=1');
-  const line = `backup restore ${file} --into=${endpoint} --settle=0`;
+  const line = `backup restore ${file} --to=${endpoint} --settle=0`;
   await succeed(`${line} --prefix=a/`);
   expectRefusal(await run(`${line} --prefix= --delete-created`), 'must not be empty');
   expect(await contents('')).toHaveLength(4);

@@ -260,7 +260,7 @@ await step('backup run removes old backups; the newest is verified and restored'
     'backup',
     'restore',
     'backups',
-    `--into=${etcd.endpoint}`,
+    `--to=${etcd.endpoint}`,
     '--prefix=/app/size',
     ...TIMEOUTS,
   );

@@ -35,7 +35,7 @@ export interface ValueType<Kind extends FlagKind = FlagKind> {
 export interface FlagExtras<Field extends string = string> {
   /** One-letter name, without the dash. */
   readonly short?: string;
-  /** Earlier names. They keep working, but help pages and completion do not offer them. */
+  /** Further names. They work, but help pages and completion do not offer them. */
   readonly aliases?: readonly string[];
   /**
    * Whether a parent command declares the flag. Help pages list such flags under "Global Flags".

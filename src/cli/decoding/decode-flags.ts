@@ -16,7 +16,7 @@ export const PROVIDER_CONFIG_FLAG = {
     'string',
     '',
     "the API server's EncryptionConfiguration, to decrypt Kubernetes values",
-    { mayBeEmpty: false, aliases: ['encryption-config'] },
+    { mayBeEmpty: false },
   ),
 };
 

@@ -44,9 +44,7 @@ export const HISTORY_FLAGS = {
   prefix: boolFlag('show the changes of all keys with this prefix'),
   ...FROM_FLAG,
   'start-rev': valueFlag('uint', '0', 'first revision to show'),
-  'end-rev': valueFlag('uint', '0', 'last revision to show (default: the current one)', {
-    aliases: ['to'],
-  }),
+  'end-rev': valueFlag('uint', '0', 'last revision to show (default: the current one)'),
   since: sinceFlag('show the changes after this time'),
   until: timeFlag('show no changes after this time'),
   limit: valueFlag(
@@ -71,7 +69,6 @@ export const HISTORY_FLAGS = {
     REVISION_OR_RANGE,
     '0',
     'show these revisions: 1200..1300 or 1200..; a single revision is the last one to show',
-    { aliases: SOURCE_FLAGS.rev.aliases ?? [] },
   ),
   ...LOG_FLAGS,
 };

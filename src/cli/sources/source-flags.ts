@@ -55,10 +55,8 @@ const STATE_FLAGS = {
     'int',
     '0',
     'take the keys from backups as they were at this revision (default: the latest state)',
-    { aliases: ['to-revision', 'at', 'at-rev'] },
   ),
   time: valueFlag('string', '', `take the keys as they were at this time: ${TIME_FORMS}`, {
-    aliases: ['to-time'],
     mayBeEmpty: false,
   }),
   ...TIMELINE_FLAG,
@@ -71,7 +69,7 @@ export const SOURCE_FLAGS = { ...STATE_FLAGS, ...UNPACK_FLAGS };
 export const LISTING_FLAGS = {
   ...FROM_FLAG,
   ...SOURCE_FLAGS,
-  time: { ...STATE_FLAGS.time, aliases: ['to-time', 'until'] },
+  time: { ...STATE_FLAGS.time, aliases: ['until'] },
 };
 
 export type UnpackFlags = FlagValues<typeof UNPACK_FLAGS>;

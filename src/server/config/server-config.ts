@@ -111,8 +111,6 @@ export interface ServerConfig
   readonly forceNewCluster: boolean;
 
   readonly backendBatchMillis: number;
-  /** @deprecated Has no effect: `backendBatchMillis` applies under any load. */
-  readonly backendBusyBatchMillis: number;
   readonly backendBatchLimit: number;
   readonly backendFreelistType: 'array' | 'map';
   readonly bootstrapDefragThresholdMegabytes: number;
@@ -306,7 +304,6 @@ function initialMembers(
 function backend(settings: Settings) {
   return {
     backendBatchMillis: settings.get('backend-batch-interval') || 100,
-    backendBusyBatchMillis: settings.get('backend-batch-interval') || 100,
     backendBatchLimit: settings.get('backend-batch-limit') || 10_000,
     backendFreelistType:
       settings.get('backend-bbolt-freelist-type') === 'array'

@@ -122,7 +122,7 @@ export class Scene {
   }
 
   restore(backups: string, ...argv: string[]): Promise<Outcome> {
-    return this.#observe(BackupRestore, [backups, `--into=${this.endpoint}`, ...argv]);
+    return this.#observe(BackupRestore, [backups, `--to=${this.endpoint}`, ...argv]);
   }
 
   async #observe(command: Parameters<typeof runCommand>[0], argv: string[]): Promise<Outcome> {

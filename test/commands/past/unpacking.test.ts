@@ -62,7 +62,7 @@ it('no command fetches a full backup twice', async () => {
     `undelete --namespace=shop --dry-run ${cluster.endpoints}`,
   ];
   for (const line of lines) expect.soft(await ask(line), line).toMatchObject({ fetched: 1 });
-  const into = cluster.endpoints.replace('--endpoints', '--into');
+  const into = cluster.endpoints.replace('--endpoints', '--to');
   const words = [store, into, '--namespace=shop', '--dry-run', ...PATIENT_FLAGS];
   // Only the history of the store shows the earlier deletion.
   expect(

@@ -71,11 +71,11 @@ describe.each([
   [['--all-keys', '--overwrite', '--delete-created']],
   [['--prefix=/k/', '--dry-run']],
   [['--namespace=shop', '--settle=0s']],
-])('backup restore --into %j', (flags) => {
+])('backup restore --to %j', (flags) => {
   it.each(['flipped.db', 'cut.db', 'flipped', 'zeroed'])('refuses %s', async (name) => {
     const file = name.endsWith('.db') ? at(name) : databaseOf(name);
     const before = await client.kv.range({ key: Buffer.from('/k/healthy') });
-    const result = await runCommand(BackupRestore, [file, `--into=${target.endpoint}`, ...flags]);
+    const result = await runCommand(BackupRestore, [file, `--to=${target.endpoint}`, ...flags]);
     expect(result).toMatchObject({
       exitCode: 1,
       stderr: expect.stringContaining(`${file} is damaged`),
@@ -85,11 +85,11 @@ describe.each([
   });
 });
 
-it('backup restore --into accepts sound files, also without a hash', async () => {
+it('backup restore --to accepts sound files, also without a hash', async () => {
   await writeFile(at('hashless.db'), (await readFile(at('sound.db'))).subarray(0, -32));
   for (const file of [at('sound.db'), at('hashless.db'), databaseOf('sound')]) {
     await client.delete('/k/199');
-    const argv = [file, `--into=${target.endpoint}`, '--prefix=/k/199'];
+    const argv = [file, `--to=${target.endpoint}`, '--prefix=/k/199'];
     expect(await runCommand(BackupRestore, argv)).toMatchObject({ exitCode: 0, stderr: '' });
     expect((await client.get('/k/199'))?.value.toString()).toBe('x'.repeat(300));
   }

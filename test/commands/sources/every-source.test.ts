@@ -64,8 +64,8 @@ const sourcesAt = (place: (name: string) => string): [string, () => Promise<stri
   ['backups', async () => [place('own')]],
   ['encrypted backups', async () => [place('own in age'), identity()]],
   ['the file of a backup', async () => [place(await ownFile('own'))]],
-  ['backups at a revision', async () => [place('followed'), '--to-revision=3']],
-  ['backups at a time', async () => [place('followed'), `--to-time=${time}`]],
+  ['backups at a revision', async () => [place('followed'), '--rev=3']],
+  ['backups at a time', async () => [place('followed'), `--time=${time}`]],
 ];
 
 async function output(command: Parameters<typeof runCommand>[0], argv: string[], exitCode = 0) {

@@ -71,7 +71,7 @@ it('the empty database that a failed start leaves is not restored, even from a c
   onTestFinished(() => client.close());
   await client.put('healthy', '1');
   const refused = { exitCode: 1, stderr: expect.stringContaining('holds no state') };
-  const into = [`--into=${target.endpoint}`, '--all-keys', '--overwrite', '--delete-created'];
+  const into = [`--to=${target.endpoint}`, '--all-keys', '--overwrite', '--delete-created'];
   const anew = [`--data-dir=${join(root, 'new')}`, '--skip-hash-check'];
   expect(await runCommand(BackupRestore, [copy, ...into])).toMatchObject(refused);
   expect(await runCommand(BackupRestore, [copy, ...anew])).toMatchObject(refused);

@@ -144,7 +144,7 @@ describe('a packed file', () => {
     expect(stderr).toContain('it is compressed with gzip; unpack it first');
   });
 
-  it.each([['--to-revision=2'], ['--to-time=2026-01-31T12:00:00Z']])(
+  it.each([['--rev=2'], ['--time=2026-01-31T12:00:00Z']])(
     'has no state to choose with %s',
     async (flag) => {
       expect((await status(await fileWith(gzipSync(snapshot)), flag)).exitCode).toBe(128);

@@ -62,14 +62,15 @@ describe('the history in a directory of backups', () => {
       stderr: expect.stringContaining('the changes of revision 4 are in no backup'),
     });
     expect(revisions(await history(backups, '--limit=3'))).toEqual([3, 5, 7]);
-    expect(revisions(await history(backups, '--from=3', '--to=5'))).toEqual([3, 5]);
+    expect(revisions(await history(backups, '--rev=3..5'))).toEqual([3, 5]);
     const range = ['--start-rev=3', '--end-rev=5'];
     expect(revisions(await history('--from', backups, ...range))).toEqual([3, 5]);
     expect(revisions(await history(backups, '--rev=5'))).toEqual([2, 3, 5]);
-    expect((await history(backups, '--from=4', ...range)).stderr).toContain('two start revisions');
     expect((await history(backups, '--from=other')).stderr).toContain('two sources are given');
-    expect(revisions(await history(backups, '--to=99'))).toEqual([2, 3, 5, 7]);
-    expect((await history(backups, '--from=99')).stdout).toMatch(/^no changes up to revision 9/);
+    expect(revisions(await history(backups, '--end-rev=99'))).toEqual([2, 3, 5, 7]);
+    expect((await history(backups, '--start-rev=99')).stdout).toMatch(
+      /^no changes up to revision 9/,
+    );
   });
 
   it('has no gap where changes were stored', async () => {
@@ -93,7 +94,7 @@ describe('the history in a directory of backups', () => {
   it('does not mix the changes before and after a restore', async () => {
     const { backups } = await compactedBackups();
     const directory = join(await tempDir(), 'data');
-    await runCommand(BackupRestore, [backups, '--to-revision=2', `--data-dir=${directory}`]);
+    await runCommand(BackupRestore, [backups, '--rev=2', `--data-dir=${directory}`]);
     const restored = await start({ storage: { directory } });
     await restored.put('/k', 'another three');
     const other = await tempDir();
@@ -153,12 +154,12 @@ it('undelete says if the chosen backup is from after the deletion', async () => 
   const { cluster, backups } = await compactedBackups();
   const undelete = (...flags: string[]) =>
     runCommand(Undelete, ['/k', `--from=${backups}`, cluster.endpoints, ...flags]);
-  expect((await undelete('--at=9')).stderr).toContain('has none of these keys at revision 9');
-  expect(await undelete('--at=4')).toMatchObject({
+  expect((await undelete('--rev=9')).stderr).toContain('has none of these keys at revision 9');
+  expect(await undelete('--rev=4')).toMatchObject({
     exitCode: 1,
     stderr: expect.stringContaining('do not have revision 4'),
   });
-  expect((await undelete('--at=7')).stdout).toContain('1 key restored');
+  expect((await undelete('--rev=7')).stdout).toContain('1 key restored');
 });
 
 /** Adds a backup to those of another cluster, as if both clusters had the same id. */
@@ -171,10 +172,10 @@ async function moveBackup(from: string, to: string): Promise<void> {
   await writeManifest(target, { ...manifest, clusterId: first.clusterId });
 }
 
-it('backup restore --into replaces or deletes all keys only with --all-keys', async () => {
+it('backup restore --to replaces or deletes all keys only with --all-keys', async () => {
   const { cluster, backups } = await compactedBackups();
   await cluster.put('/created', 'later');
-  const into = `--into=${cluster.endpoints.split('=')[1]}`;
+  const into = `--to=${cluster.endpoints.split('=')[1]}`;
   const restore = (keys: string) =>
     runCommand(BackupRestore, [backups, into, keys, '--delete-created']);
   const created = async () => (await cluster.client.kv.range({ key: '/created' })).count;

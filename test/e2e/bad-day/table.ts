@@ -172,19 +172,19 @@ export const TABLE: readonly Row[] = [
   cluster('backup follow', '--to=OUT/backups --give-up-after=1s', { isEndless: true }),
   cluster('snapshot diff', 'IN/snapshot.db LINK', { success: 1 }),
   cluster('data du', 'LINK -w=json'),
-  cluster('history', '/app/ --prefix --from=2'),
+  cluster('history', '/app/ --prefix --start-rev=2'),
   cluster('manifests', '--namespace=shop --to=OUT/shop -w=json', {
     result: json(({ written }) => written),
     writes: { path: 'OUT/shop', read: wholeFiles },
   }),
   cluster('maintain recover-space', '--yes -w=json', { changes: 'history', result: steps }),
   cluster('maintain defrag', '--min-free=0% --yes -w=json', { result: steps }),
-  cluster('backup restore', 'IN/backups --into=LINK --prefix=/gone/', {
+  cluster('backup restore', 'IN/backups --to=LINK --prefix=/gone/', {
     changes: '/gone/',
     result: nothing,
   }),
   cluster('diff', `${EARLIER} --prefix=/ -w=jsonl`, { success: 1 }),
-  cluster('undelete', `/gone/ --at=${EARLIER}`, { changes: '/gone/' }),
+  cluster('undelete', `/gone/ --rev=${EARLIER}`, { changes: '/gone/' }),
   cluster('undelete', '/gone/ --from=IN/snapshot.db', { changes: '/gone/' }),
   cluster('undelete', '/gone/ --since=1h -w=json', {
     changes: '/gone/',

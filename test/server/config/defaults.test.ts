@@ -60,7 +60,6 @@ describe('defaults', () => {
       forceNewCluster: false,
       quotaBackendBytes: 0,
       backendBatchMillis: 100,
-      backendBusyBatchMillis: 100,
       backendBatchLimit: 10_000,
       backendFreelistType: 'map',
       bootstrapDefragThresholdMegabytes: 0,

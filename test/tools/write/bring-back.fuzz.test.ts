@@ -133,12 +133,12 @@ const WAYS: Readonly<Record<string, Way>> = {
       return (flags) => runCommand(Undelete, [into.flag, PREFIX, `--from=${file}`, ...flags]);
     },
   },
-  'backup restore --into': {
+  'backup restore --to': {
     isPortable: true,
     optionalFlags: ['--with-leases', '--delete-created'],
     async prepare(from, into, file) {
       await snapshot(from, file);
-      const own = [file, `--into=${into.endpoint}`, `--prefix=${PREFIX}`];
+      const own = [file, `--to=${into.endpoint}`, `--prefix=${PREFIX}`];
       return (flags) => runCommand(BackupRestore, [...own, ...flags]);
     },
   },

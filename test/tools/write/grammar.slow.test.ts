@@ -170,11 +170,11 @@ describe('with a second cluster', () => {
       expect((await client.lease.list()).leases).toHaveLength(2);
   });
 
-  it('restore --into takes a list of endpoints in any form', async () => {
+  it('restore --to takes a list of endpoints in any form', async () => {
     const { own, other, both } = await sites();
     const file = join(await tempDir(), 'own.db');
     await own.run(`save ${file}`);
-    await own.run(`restore ${file} --prefix=a/ --into=${other.endpoint},http://${other.endpoint}`);
+    await own.run(`restore ${file} --prefix=a/ --to=${other.endpoint},http://${other.endpoint}`);
     expect(await both()).toBe('a/k=own | a/k=own,b/k=other');
   });
 

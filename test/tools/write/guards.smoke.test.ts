@@ -359,7 +359,7 @@ it.each([
   await from.change(...words(stored));
   await from.run(`save ${file}`);
   await to.change(...words(history));
-  const line = `restore ${file} --into=${to.endpoint} --prefix=a/${flag}`;
+  const line = `restore ${file} --to=${to.endpoint} --prefix=a/${flag}`;
   expect(await to.json(`${line} --dry-run`)).toMatchObject({ exitCode, complete: !exitCode });
   expect((await to.client.lease.list()).leases).toHaveLength(2);
   const done = await to.json(line);

@@ -66,7 +66,7 @@ const WAYS = {
   ),
   restore: command(
     async (site, key, file) =>
-      `restore ${await saved(site, file)} --settle=0 --into=${site.endpoint} --prefix=${directoryOf(key)}`,
+      `restore ${await saved(site, file)} --settle=0 --to=${site.endpoint} --prefix=${directoryOf(key)}`,
   ),
   cp: copying('cp'),
   mv: copying('mv'),

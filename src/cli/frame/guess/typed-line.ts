@@ -144,6 +144,7 @@ class TypedLineReader {
         const [spellings = '', value] = entry.split(' => ');
         if (!spellings.split('|').includes(spelling)) continue;
         const reading = this.#reading(name, name === 'write-out' ? '-w' : `--${name}`);
+        if (spelling === '--at') return this.#revisionOr(reading);
         if (value === undefined) return reading;
         return {
           takesValue: value.includes('VALUE'),
@@ -152,6 +153,16 @@ class TypedLineReader {
       }
     }
     return undefined;
+  }
+
+  /** Reads a flag whose name fits both a time and a revision. A bare number is never a time. */
+  #revisionOr(time: Reading): Reading {
+    if (this.#flags.rev === undefined) return time;
+    const revision = this.#reading('rev', '--rev');
+    return {
+      ...time,
+      record: (typed) => (/^\d+$/.test(typed ?? '') ? revision : time).record(typed),
+    };
   }
 
   #misspelt(spelling: string): Reading | undefined {
