@@ -1,11 +1,5 @@
-import {
-  boolFlag,
-  type FlagValues,
-  type ValueType,
-  valueFlag,
-} from '../../base/flags/declaration.js';
+import { boolFlag, type ValueType, valueFlag } from '../../base/flags/declaration.js';
 import { parseFlagValue } from '../../base/flags/flag-values.js';
-import { readGoInteger } from '../../base/go-numbers.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import type { SourceRange } from '../../tools/sources/source.js';
 import { DECODE_FLAGS, MANAGED_FIELDS_FLAG } from '../decoding/decode-flags.js';
@@ -106,7 +100,8 @@ export function historyArguments(input: HistoryInput): HistoryArguments {
   const { range, source } = takesKey
     ? keyAndSource(positionals, flags.prefix)
     : sourceWithoutKey(positionals);
-  const { names, first } = sourcesAndStart(flags, source);
+  const names = sourceNames(flags.from, source);
+  const first = Number(flags['start-rev']) || undefined;
   const end = chosenState(flags, Number(flags['end-rev']));
   return { names, range, selection, first, end, period, asksForTimes };
 }
@@ -155,24 +150,4 @@ function sourceWithoutKey([source, surplus]: readonly string[]): Positionals {
     );
   }
   return { range: keyRange('', undefined, { prefix: true, 'from-key': false }), source };
-}
-
-/**
- * Returns the sources to read and the first revision. `--from` can give both: `--from backup.db`
- * names a source, whereas `--from 1200` is the earlier spelling of `--start-rev 1200`.
- * @throws CommandFailure
- */
-function sourcesAndStart(
-  { from, 'start-rev': start }: Pick<FlagValues<typeof HISTORY_FLAGS>, 'from' | 'start-rev'>,
-  sourceArgument: string | undefined,
-): Pick<HistoryArguments, 'names' | 'first'> {
-  const revisionOf = (text: string): bigint | undefined => readGoInteger(text, false, 0);
-  const sources = from.filter((text) => revisionOf(text) === undefined);
-  const names = sourceNames(sources, sourceArgument);
-  const revision = from.map(revisionOf).findLast((each) => each !== undefined) ?? start;
-  if (start !== 0n && start !== revision) {
-    const hint = `for a source whose name is a number, write ./${revision}`;
-    throw badArguments(`two start revisions are given: ${revision} and ${start}`, { hint });
-  }
-  return { names, first: revision === 0n ? undefined : Number(revision) };
 }
