@@ -76,7 +76,7 @@ it.each([
   ['undelete /a', '--at 10m', '--time 10m'],
   ['get /a', '--at-rev 7', '--rev 7'],
   ['backup restore backups', '--to-revision 7', '--rev 7'],
-  ['backup restore backups', '--to-time 14:05', '--time 14:05'],
+  ['backup restore backups --data-dir new', '--to-time 14:05', '--time 14:05'],
   ['history /a', '--to 7', '--end-rev 7'],
   ['history /a', '--encryption-config keys.yaml', '--encryption-provider-config keys.yaml'],
 ])('%s refuses %s, and suggests %s', async (command, typed, meant) => {
@@ -89,7 +89,7 @@ it.each([
   expect(String(stderr)).toBe(
     `Error: unknown flag: ${typed.split(' ')[0]}\nDid you mean:\n  etcdkit ${command} ${meant} ${endpoints}\n`,
   );
-  expect(() => parse(command.replace(/ \S+$/, ''), ...meant.split(' '))).not.toThrow();
+  expect(() => parse(command.replace(/ (\/a|backups).*/, ''), ...meant.split(' '))).not.toThrow();
 });
 
 describe('a range of revisions', () => {

@@ -164,7 +164,8 @@ function candidateOf(
   // without it. Leaving out a flag such as `--dry-run` could turn a cautious line into a harmful
   // one.
   const allowed = phrase.meant === undefined ? maxArguments(command) : 0;
-  const hasSurplusArguments = match.rest.length > allowed && !(isOwnName && commandWords > 0);
+  const isRightCommand = isOwnName && commandWords > 0;
+  const hasSurplusArguments = match.rest.length > allowed && !isRightCommand;
   if (unknownFlags.length > 0 || hasSurplusArguments) {
     if (match.commandWords === 0) return undefined;
     return { ...helpOnly, explanation: undefined, unknownFlags, points: points - UNEXPLAINED };
@@ -173,7 +174,7 @@ function candidateOf(
   return {
     command,
     isOwnName,
-    line: meantLine(command, phrase, typed, match),
+    line: meantLine(command, phrase, typed, match, isRightCommand),
     explanation: phrase.explanation,
     isRewritten: phrase.meant !== undefined,
     unknownFlags,

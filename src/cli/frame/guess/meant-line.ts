@@ -23,17 +23,20 @@ export function helpLine(command: ManifestCommand): string {
  * matched the typed line, such as `rmdir FOLDER => FOLDER --prefix` (see `phrase.ts`). A required
  * argument that the user has not given appears as a placeholder in capitals: `etcdkit put greeting
  * VALUE`.
+ * @param isRightCommand whether only flags were wrong. Then no flag is added, because the line may
+ *   have another valid form than the usage line, as `backup restore DIR --data-dir NEW` has.
  */
 export function meantLine(
   command: ManifestCommand,
   phrase: Phrase,
   line: TypedLine,
   match: Match,
+  isRightCommand: boolean,
 ): string {
   const flags = line.flags.flatMap((flag) => supported(flag, command));
   const own =
     phrase.meant === undefined
-      ? withMissingArguments(command, match.rest, line)
+      ? withMissingArguments(command, match.rest, line, !isRightCommand)
       : fill(withoutOverridden(phrase.meant, flags), match, flags);
   const words = command.id === 'user:add' ? own.map(withoutPassword) : own;
   const tail = line.tail.map((word) => shellWord(withoutUrlSecrets(word)));
@@ -83,6 +86,7 @@ function withMissingArguments(
   command: ManifestCommand,
   given: readonly string[],
   { flags, tail }: TypedLine,
+  addsFlags: boolean,
 ): string[] {
   const words = given.map((word) => shellWord(withoutUrlSecrets(word)));
   if (tail.length > 0) return words;
@@ -95,7 +99,8 @@ function withMissingArguments(
       .replace(/\W/g, '_');
     if (flag === undefined) {
       if (position++ >= given.length) words.push(name);
-    } else if (!flags.some((each) => `--${each.name} ` === flag)) words.push(`${flag}${name}`);
+    } else if (addsFlags && !flags.some((each) => `--${each.name} ` === flag))
+      words.push(`${flag}${name}`);
   }
   return words;
 }
