@@ -41,7 +41,7 @@ const FLAGS = {
 export default class Holders extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows who holds a lock or leads an election, and who waits';
   static override description =
-    'Finds the keys of locks and elections, which are named NAME/LEASE, and lists each holder, followed by the waiters in their order. The oldest key below NAME/ holds the name, even if it is not a lock; such a key is pointed out. Services that register under their lease look the same. Also listed are keys with a lease whose names end with leader, lock, master or primary, and the Lease objects of Kubernetes, except those of nodes. "lease revoke" takes a lock from a holder that hangs.';
+    'Finds the keys of locks and elections, which are named NAME/LEASE with the id in hexadecimal or decimal, and lists each holder, followed by the waiters in their order. The oldest key below NAME/ holds the name, even if it is not a lock; such a key is pointed out. Services that register under their lease look the same. Also listed are keys with a lease whose names end with leader, lock, master or primary, and the Lease objects of Kubernetes, except those of nodes. "lease revoke" takes a lock from a holder that hangs.';
   static override knownAs = ['locks|lockers|who|leaders', 'list locks'];
   static override formats = ['simple', 'json', 'jsonl'] as const;
   static override usage = 'holders [options] [prefix]';

@@ -42,3 +42,27 @@ it('reads from a file only the values of keys that may be locks', async () => {
   expect((await run('/m/')).stderr).toContain('found no active lock');
   expect(decoded.mock.results.filter(({ value }) => value.key.includes('/m/'))).toHaveLength(0);
 });
+
+it('knows a lock by its own lease, in hexadecimal or in decimal', async () => {
+  const etcd = await server();
+  // As long as the ids that etcd chooses: 19 digits in decimal.
+  const [first, second, short] = [0x694d_7a3f_0000_0002n, 0x694d_7a3f_0000_0001n, 0xbeefn];
+  for (const ID of [first, second, short]) await clientOf(etcd).lease.grant({ ID, TTL: 900 });
+  await etcd.change(
+    `/locks/decimal/${first}=one@${first}`,
+    `/locks/decimal/${second}=two@${second}`,
+    `/locks/padded/000000000000beef=three@${short}`,
+    `/other/lease/${first}=a@${second}`,
+    `/other/longer/1${short}=b@${short}`,
+    `/other/none/${first}=c`,
+  );
+  const run = (prefix: string) =>
+    runCommand(Holders, [prefix, `--endpoints=${etcd.endpoint}`, PATIENT_COMMAND, '-w=jsonl']);
+  const rows = (await run('/locks/')).stdout.trimEnd().split('\n');
+  expect(rows.map((row) => JSON.parse(row))).toMatchObject([
+    { name: '/locks/decimal', role: 'holder', value: 'one', foreign: false },
+    { name: '/locks/decimal', role: 'waiter', value: 'two', foreign: false },
+    { name: '/locks/padded', role: 'holder', value: 'three', foreign: false },
+  ]);
+  expect(await run('/other/')).toMatchObject({ stdout: '', exitCode: 0 });
+});

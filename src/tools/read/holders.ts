@@ -23,8 +23,8 @@ import {
   withValues,
 } from '../sources/source.js';
 
-/** A contender's key is the name, a slash and its own lease in hexadecimal. */
-const CONTENDER = /\/-?[0-9a-f]{1,16}$/;
+/** A contender's key is the name, a slash and its own lease, in hexadecimal or in decimal. */
+const CONTENDER = /\/-?(?:[0-9a-f]{1,16}|\d{17,19})$/;
 /** The Lease objects of Kubernetes, except for the heartbeats of nodes. */
 const LEASE_OBJECT = /\/leases\/(?!kube-node-lease\/)[^/]+\/[^/]+$/;
 /** Matches the name of a lock that is one fixed key with the holder's lease, as Patroni uses it. */
@@ -234,7 +234,10 @@ async function* candidatesIn(
 }
 
 function isContender({ key, lease }: KeyValue, name: KeyText): boolean {
-  return lease !== 0n && keyText(key) === `${name}/${lease.toString(16)}`;
+  if (lease === 0n) return false;
+  // As etcd's recipes write the id, as `lease grant` prints it, and as Vitess writes it.
+  const ids = [lease.toString(16), lease.toString(16).padStart(16, '0'), lease.toString()];
+  return ids.some((id) => keyText(key) === `${name}/${id}`);
 }
 
 /**
