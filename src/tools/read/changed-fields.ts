@@ -3,7 +3,6 @@
  * as `spec.replicas: 2 -> 5` instead of two whole values.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { diffArrays } from 'diff';
 import { parseYaml } from '../../base/bounded-yaml.js';
 import { readJson } from '../../base/json-value.js';
 import {
@@ -13,6 +12,8 @@ import {
   plainJson,
   safeJsonString,
 } from '../../base/plain-value.js';
+import { growthOf, type Hunk, shortestHunks } from '../decoding/merge/hunks.js';
+import { hasRepeats, idStep, indexStep, isAnonymous } from '../decoding/merge/list-items.js';
 import { canonicalText } from '../decoding/merge/merge-values.js';
 import { textAt } from '../decoding/object-fields.js';
 
@@ -52,7 +53,8 @@ export function structureOf(text: string): PlainValue | undefined {
 
 /**
  * Yields the fields that differ. The items of a list are matched by name if all have one, and else
- * by content.
+ * by content or position. The index of a removed item is that in the old list, and the index of an
+ * inserted one that in the new list. A changed item that has moved has both, as in `[1->2]`.
  */
 export function* changedFields(
   before: PlainValue | undefined,
@@ -67,10 +69,10 @@ export function* changedFields(
     yield { path, before, after };
     return;
   }
-  const [old, current] = members;
-  for (const step of new Set([...old.keys(), ...current.keys()])) {
+  for (const { step, isWhole, ...sides } of members) {
     const inner = path === '' ? step.replace(/^\./, '') : path + step;
-    yield* changedFields(old.get(step), current.get(step), inner, depth + 1);
+    if (isWhole) yield { path: inner, ...sides };
+    else yield* changedFields(sides.before, sides.after, inner, depth + 1);
   }
 }
 
@@ -79,41 +81,55 @@ export function fieldText(value: PlainValue | undefined): string | undefined {
   return value === undefined || typeof value === 'string' ? value : plainJson(value);
 }
 
-type Members = Map<string, PlainValue>;
+/** A field of two mappings, or an item of two lists. */
+interface Member extends Omit<FieldDifference, 'path'> {
+  /** What leads to it in a path: `.name`, `[0]` or `[web]`. */
+  readonly step: string;
+  /**
+   * Set for an inserted or removed item without a name. A line about one of its fields would read
+   * as a change of the item that the other list has at this index.
+   */
+  readonly isWhole?: boolean;
+}
 
-/**
- * Returns the members of two mappings or of two lists, each under the step that leads to it in a
- * path: `.name`, `[0]` or `[web]`. Returns undefined if the values must be compared as wholes.
- */
+type List = readonly PlainValue[];
+type ByStep = Map<string, PlainValue>;
+
+/** Pairs the members of two mappings or lists. Undefined if they must be compared as wholes. */
 function membersOfBoth(
   before: PlainValue | undefined,
   after: PlainValue | undefined,
-): [Members, Members] | undefined {
+): Member[] | undefined {
   if (isPlainList(before) && isPlainList(after)) {
     const [old, current] = [byName(before), byName(after)];
-    const order = (some: Members, other: Members) => [...some.keys()].filter((at) => other.has(at));
+    const order = (some: ByStep, other: ByStep) => [...some.keys()].filter((at) => other.has(at));
     const keepsOrder =
       old && current && isDeepStrictEqual(order(old, current), order(current, old));
-    return keepsOrder ? [old, current] : differingItems(before, after);
+    return keepsOrder ? pairedByStep(old, current) : differingItems(before, after);
   }
   const sides = [before, after].filter((side) => side !== undefined);
   if (!sides.every(isPlainObject) || sides.every((side) => Object.keys(side).length === 0))
     return undefined;
-  const fieldsOf = (side: PlainValue | undefined): Members =>
+  const fieldsOf = (side: PlainValue | undefined): ByStep =>
     new Map(
       Object.entries(isPlainObject(side) ? side : {}).map(([name, value]) => [
         /^[\w-]+$/.test(name) ? `.${name}` : `[${safeJsonString(name)}]`,
         value,
       ]),
     );
-  return [fieldsOf(before), fieldsOf(after)];
+  return pairedByStep(fieldsOf(before), fieldsOf(after));
 }
 
-function byName(items: readonly PlainValue[]): Members | undefined {
-  const named: Members = new Map();
+function pairedByStep(old: ByStep, current: ByStep): Member[] {
+  const steps = new Set([...old.keys(), ...current.keys()]);
+  return [...steps].map((step) => ({ step, before: old.get(step), after: current.get(step) }));
+}
+
+function byName(items: List): ByStep | undefined {
+  const named: ByStep = new Map();
   for (const item of items) {
     const name = textAt(item, 'name');
-    if (name !== undefined) named.set(`[${name}]`, item);
+    if (name !== undefined) named.set(idStep('name', name), item);
   }
   return named.size === items.length ? named : undefined;
 }
@@ -121,81 +137,50 @@ function byName(items: readonly PlainValue[]): Members | undefined {
 /**
  * Pairs the items of two lists by their content, and returns those that only one of the lists has.
  * Inserting `x` into `[a, b]` thus shows as one new item, and not as a change of every later one.
+ * Where that could mislead, the lists are compared by position, which is always true.
  */
-function differingItems(
-  before: readonly PlainValue[],
-  after: readonly PlainValue[],
-): [Members, Members] {
+function differingItems(before: List, after: List): Member[] {
   const [old, current] = [before.map(canonicalText), after.map(canonicalText)];
-  const runs = diffArrays(old, current, { maxEditLength: MAX_EDITS });
-  if (runs === undefined || isShorterByPosition(old, current, runs))
-    return [byIndex(before), byIndex(after)];
-  return removedAndAdded(before, after, runs);
+  const hunks = shortestHunks(old, current, current, MAX_EDITS);
+  const mayBeSlots = [old, current].some(hasRepeats) || [...before, ...after].some(isAnonymous);
+  const isByPosition =
+    hunks === undefined || hasMovedItem(old, hunks) || (mayBeSlots && shiftsBothWays(hunks));
+  const whole = { start: 0, end: old.length, items: current };
+  return itemsOf(isByPosition ? [whole] : hunks, before, after);
 }
 
-/** Consecutive items that both lists have, or that only one of them has. */
-interface ItemRun {
-  readonly count: number;
-  readonly added: boolean;
-  readonly removed: boolean;
+/** Whether a diff calls an item removed that it inserts elsewhere. */
+function hasMovedItem(old: readonly string[], hunks: readonly Hunk<string>[]): boolean {
+  const removed = new Set(hunks.flatMap(({ start, end }) => old.slice(start, end)));
+  return hunks.some(({ items }) => items.some((text) => removed.has(text)));
 }
 
-/**
- * Whether comparing two lists position by position finds no more edits than pairing their items.
- * From `[0, 0, 1]` to `[0, 1, 1]`, the second item has changed; nobody has removed a 0 and added a
- * 1.
- */
-function isShorterByPosition(
-  old: readonly string[],
-  current: readonly string[],
-  runs: readonly ItemRun[],
-): boolean {
-  if (old.length !== current.length) return false;
-  const edits = runs.reduce((sum, run) => sum + (run.added || run.removed ? run.count : 0), 0);
-  const replaced = old.filter((text, index) => text !== current[index]).length;
-  // Replacing an item counts as two edits: a removal and an addition.
-  return 2 * replaced <= edits;
+/** Whether a diff has both an insertion and a removal, as it has for renumbered slots. */
+function shiftsBothWays(hunks: readonly Hunk<string>[]): boolean {
+  return hunks.some((hunk) => growthOf(hunk) > 0) && hunks.some((hunk) => growthOf(hunk) < 0);
 }
 
 /**
- * Returns the removed items by their old positions, and the added ones by their new positions. An
- * item that is added where another was removed gets the position of that one, so that the caller
- * compares the fields of the two.
+ * Returns the items of some hunks, the inserted ones last. An item that is added where another was
+ * removed is paired with that one, so that the caller compares the fields of the two.
  */
-function removedAndAdded(
-  before: readonly PlainValue[],
-  after: readonly PlainValue[],
-  runs: readonly ItemRun[],
-): [Members, Members] {
-  const removed: Members = new Map();
-  const added: Members = new Map();
-  let oldIndex = 0;
-  let newIndex = 0;
-  /** The positions of the items that were removed since the last item that both lists have. */
-  let vacant: number[] = [];
-  for (const run of runs) {
-    if (run.removed) {
-      for (const end = oldIndex + run.count; oldIndex < end; oldIndex++) {
-        vacant.push(oldIndex);
-        removed.set(`[${oldIndex}]`, before[oldIndex] ?? null);
-      }
-    } else if (run.added) {
-      for (const end = newIndex + run.count; newIndex < end; newIndex++) {
-        const step = `[${vacant.shift() ?? newIndex}]`;
-        // This step is either the old position of a removed item or the item's new position, so two
-        // added items can get the same number. The second is then written as `[+3]`, by its new
-        // position.
-        added.set(added.has(step) ? `[+${newIndex}]` : step, after[newIndex] ?? null);
-      }
-    } else {
-      vacant = [];
-      oldIndex += run.count;
-      newIndex += run.count;
+function itemsOf(hunks: readonly Hunk<string>[], before: List, after: List): Member[] {
+  const members: Member[] = [];
+  const inserted: Member[] = [];
+  /** How far the hunks so far have moved the later items. */
+  let shift = 0;
+  for (const hunk of hunks) {
+    const { start, end, items } = hunk;
+    for (let offset = 0; offset < Math.max(end - start, items.length); offset++) {
+      const [oldIndex, newIndex] = [start + offset, start + shift + offset];
+      const sides = { before: before[oldIndex], after: after[newIndex] };
+      if (oldIndex >= end)
+        inserted.push({ ...sides, step: `[${newIndex}]`, before: undefined, isWhole: true });
+      else if (offset >= items.length)
+        members.push({ ...sides, step: `[${oldIndex}]`, after: undefined, isWhole: true });
+      else members.push({ ...sides, step: indexStep(oldIndex, newIndex) });
     }
+    shift += growthOf(hunk);
   }
-  return [removed, added];
-}
-
-function byIndex(items: readonly PlainValue[]): Members {
-  return new Map(items.map((item, index) => [`[${index}]`, item]));
+  return [...members, ...inserted];
 }

@@ -11,6 +11,11 @@ export interface Hunk<Item = PlainValue> {
   items: readonly Item[];
 }
 
+/** Returns by how many items a hunk makes its list longer. */
+export function growthOf({ start, end, items }: Hunk<unknown>): number {
+  return items.length - (end - start);
+}
+
 /**
  * Returns the shortest diff of two lists, or undefined if it has too many edits.
  * @param old the texts by which the first list's items are compared
@@ -20,8 +25,9 @@ export function shortestHunks<Item>(
   old: string[],
   current: string[],
   to: readonly Item[],
+  maxEdits: number = MAX_EDITS,
 ): Hunk<Item>[] | undefined {
-  const parts = diffArrays(old, current, { maxEditLength: MAX_EDITS });
+  const parts = diffArrays(old, current, { maxEditLength: maxEdits });
   if (parts === undefined) return undefined;
   const hunks: Hunk<Item>[] = [];
   let [at, target] = [0, 0];

@@ -9,7 +9,8 @@ import {
   safeJsonString,
 } from '../../../base/plain-value.js';
 import { valueAt } from '../object-fields.js';
-import { type Hunk, shortestHunks } from './hunks.js';
+import { growthOf, type Hunk, shortestHunks } from './hunks.js';
+import { hasRepeats, idStep, indexStep, isAnonymous } from './list-items.js';
 
 /*
  * The three-way merge with which `revert` takes one change back and keeps the later ones. Suppose a
@@ -26,6 +27,11 @@ const ITEM_KEYS = ['name', 'id', 'key', 'mountPath', 'uid'];
 /** Undefined for a field that is not there. */
 type Value = PlainValue | undefined;
 type List = readonly PlainValue[];
+/**
+ * Two edits of the list that a change has left: `undoing` turns it back into the one before, and
+ * `later` into the present one.
+ */
+type Edits = readonly [undoing: readonly Hunk[], later: readonly Hunk[]];
 
 /** Something as it was before and after a change, and as it is now. */
 export type Versions<T> = readonly [before: T, after: T, now: T];
@@ -152,7 +158,7 @@ class Merge {
     if (!areAll(versions, isPlainList)) return undefined;
     for (const key of ITEM_KEYS) {
       const keyed = mapVersions(versions, (list) => byKey(list, key));
-      if (areAll(keyed, (one) => one !== undefined)) return this.#keyed(keyed, path);
+      if (areAll(keyed, (one) => one !== undefined)) return this.#keyed(keyed, key, path);
     }
     return this.#sequence(versions, path);
   }
@@ -161,7 +167,7 @@ class Merge {
    * Merges lists whose items have ids, such as containers with their names. Returns undefined if
    * the ids or the order are ambiguous.
    */
-  #keyed(versions: Versions<Map<string, PlainValue>>, path: string): List | undefined {
+  #keyed(versions: Versions<Map<string, PlainValue>>, key: string, path: string): List | undefined {
     const [before, after, now] = mapVersions(versions, (items) => [...items.keys()]);
     const countOf = (id: string): number => versions.filter((items) => items.has(id)).length;
     const hasOwnItem = (ids: readonly string[]): boolean => ids.some((id) => countOf(id) === 1);
@@ -181,7 +187,7 @@ class Merge {
       .map((id) =>
         this.value(
           mapVersions(versions, (items) => items.get(id)),
-          `${path}[${id}]`,
+          path + idStep(key, id),
         ),
       )
       .filter((item) => item !== undefined);
@@ -191,10 +197,42 @@ class Merge {
    * Merges lists without ids as `diff3` merges lines, except that edits of neighbouring items are
    * no conflict. Returns undefined if the edits cannot be combined.
    */
-  #sequence([before, after, now]: Versions<List>, path: string): List | undefined {
-    // Both lists of hunks edit `after`: `undoing` turns it back into `before`, and `later` turns it
-    // into `now`. The merge applies both.
-    const [undoing, later] = [hunksOf(after, before), hunksOf(after, now)];
+  #sequence(versions: Versions<List>, path: string): List | undefined {
+    const [before, after, now] = versions;
+    const edits: Edits = [hunksOf(after, before), hunksOf(after, now)];
+    return this.#dependsOnReading(versions, edits) ? undefined : this.#edited(after, edits, path);
+  }
+
+  /**
+   * Whether the lists may be tables of slots, and merging them slot by slot has another result than
+   * `edits`. Nothing tells which is meant, and the wrong one would move a later change to another
+   * slot.
+   */
+  #dependsOnReading(versions: Versions<List>, edits: Edits): boolean {
+    const [before, after, now] = versions;
+    const bySlot = (to: List, hunks: readonly Hunk[]): readonly Hunk[] =>
+      to.length === after.length && !hunks.every(isOneForOne)
+        ? singleHunks(after, { start: 0, end: to.length, items: to })
+        : hunks;
+    const [undoing, later] = edits;
+    if (later.length === 0) return false;
+    // Repeated names alone are a weak sign. It counts only for the change that is taken back, so
+    // that an edit of one item can be undone in a list that has shifted since.
+    const hasAnonymous = versions.some((list) => list.some(isAnonymous));
+    if (!hasAnonymous && !versions.some((list) => hasRepeats(list.map(canonicalText))))
+      return false;
+    const slots: Edits = [bySlot(before, undoing), hasAnonymous ? bySlot(now, later) : later];
+    if (slots[0] === undoing && slots[1] === later) return false;
+    const { onMerged: _, ...rules } = this.#rules;
+    const [asSequence, asSlots] = [edits, slots].map((reading) => {
+      const trial = new Merge(rules);
+      return [trial.#edited(after, reading, '') ?? null, trial.conflicts];
+    });
+    return !isSameValue(asSequence, asSlots);
+  }
+
+  /** Applies the edits of both sides. Returns undefined if they cannot be combined. */
+  #edited(after: List, [undoing, later]: Edits, path: string): List | undefined {
     if (sharesMovedItem(after, undoing, later) || sharesMovedItem(after, later, undoing))
       return undefined;
     const hunks = new Set(later);
@@ -210,12 +248,18 @@ class Merge {
       }
       if (rival !== undefined) hunks.delete(rival);
       const versions = [items[0], after[start], rival ? rival.items[0] : after[start]] as const;
-      hunks.add({ start, end, items: [this.value(versions, `${path}[${start}]`) ?? null] });
+      const step = indexStep(start, indexAfter(later, start));
+      hunks.add({ start, end, items: [this.value(versions, path + step) ?? null] });
     }
     // Hunks at the same place are applied in the given order, and the undoing ones were added last.
     // Reversing them puts an item that comes back before an item that was inserted there later.
     return withHunks(after, [...hunks].reverse());
   }
+}
+
+/** Returns the index that an item has once some hunks are applied to its list. */
+function indexAfter(hunks: readonly Hunk[], index: number): number {
+  return hunks.filter(({ end }) => end <= index).reduce((at, hunk) => at + growthOf(hunk), index);
 }
 
 /** Applies hunks that do not overlap. Those at the same place are applied in the given order. */
@@ -269,13 +313,15 @@ function hunksOf(from: List, to: List): Hunk[] {
   const shortest = shortestHunks(old, current, to);
   if (shortest === undefined) return [whole];
   const hunks = isChangedInPlace(old, current, shortest) ? [whole] : shortest;
-  // A hunk that keeps the length is split into single items, which can be merged field by field.
-  return hunks.flatMap(({ start, end, items }): Hunk[] => {
-    if (items.length !== end - start) return [{ start, end, items }];
-    return items
-      .map((item, index) => ({ start: start + index, end: start + index + 1, items: [item] }))
-      .filter((one) => !isSameValue(one.items[0], from[one.start]));
-  });
+  return hunks.flatMap((hunk) => singleHunks(from, hunk));
+}
+
+/** Splits a hunk that keeps the length into single items, which can be merged field by field. */
+function singleHunks(from: List, { start, end, items }: Hunk): Hunk[] {
+  if (items.length !== end - start) return [{ start, end, items }];
+  return items
+    .map((item, index) => ({ start: start + index, end: start + index + 1, items: [item] }))
+    .filter((one) => !isSameValue(one.items[0], from[one.start]));
 }
 
 /**
@@ -284,7 +330,7 @@ function hunksOf(from: List, to: List): Hunk[] {
  * insertion at the end, although only the middle item has changed.
  */
 function isChangedInPlace(old: string[], current: string[], hunks: readonly Hunk[]): boolean {
-  const repeats = [old, current].some((texts) => new Set(texts).size < texts.length);
+  const repeats = [old, current].some(hasRepeats);
   if (!repeats || old.length !== current.length) return false;
   const edits = hunks.reduce((sum, { start, end, items }) => sum + end - start + items.length, 0);
   return old.filter((text, index) => text !== current[index]).length <= edits;

@@ -12,7 +12,7 @@ import { decodeValue } from '../../decoding/decode-value.js';
 import { mergeValues } from '../../decoding/merge/merge-values.js';
 import { listAt, objectAt, textAt } from '../../decoding/object-fields.js';
 import { userContent } from '../../decoding/routine-changes.js';
-import { changedFields } from '../../read/changed-fields.js';
+import { changedFields, type FieldDifference } from '../../read/changed-fields.js';
 import { definitionAsV1 } from '../manifests/definition-version.js';
 import { editedAt, withMembers } from '../manifests/edit-object.js';
 import { withPresentState } from './object-update.js';
@@ -413,8 +413,14 @@ function requireEffect(live: PlainObject, sent: PlainObject, answer: PlainObject
   if (field) throw new Refusal(`the API server keeps ${shownText(field.path)} as it is`);
 }
 
-function differencesOf(one: PlainObject, other: PlainObject) {
-  return [...changedFields(userContent(one), userContent(other))];
+/**
+ * Returns paths that can be compared with those of another pair of versions: an inserted or removed
+ * item is named field by field, and one that has shifted only by its index in `one`.
+ */
+function differencesOf(one: PlainObject, other: PlainObject): FieldDifference[] {
+  return [...changedFields(userContent(one), userContent(other))].flatMap(
+    ({ path, before, after }) => [...changedFields(before, after, path.replace(/->\d+\]/g, ']'))],
+  );
 }
 
 /**
