@@ -2,10 +2,10 @@ import type { Logger } from '../base/logger.js';
 import { compareReleases, parseFullRelease } from '../base/release.js';
 import { ETCD_VERSION } from '../base/version.js';
 import type { Backend } from '../storage/backend/backend.js';
+import { META, readMeta } from '../storage/mvcc/meta-rows.js';
 import type { Cluster } from './membership/cluster.js';
 import { LOWEST_CLUSTER_VERSION } from './membership/cluster-version.js';
 
-const STORAGE_VERSION_KEY = Buffer.from('storageVersion');
 /** The first release that stores a schema version. */
 const FIRST_RECORDED = { major: 3, minor: 6 };
 
@@ -28,7 +28,7 @@ export class StorageVersion {
 
   /** Loads the version from the backend. */
   restore(): void {
-    this.#version = this.#backend.get('meta', STORAGE_VERSION_KEY)?.toString() ?? '';
+    this.#version = readMeta(this.#backend, META.storageVersion) ?? '';
     this.#followed = undefined;
   }
 
@@ -65,8 +65,8 @@ export class StorageVersion {
     if (version === this.#version) return false;
     const before = parseFullRelease(this.#version);
     this.#version = version;
-    if (version === '') this.#backend.delete('meta', STORAGE_VERSION_KEY);
-    else this.#backend.put('meta', STORAGE_VERSION_KEY, Buffer.from(version));
+    if (version === '') this.#backend.delete('meta', META.storageVersion.key);
+    else this.#backend.put('meta', META.storageVersion.key, Buffer.from(version));
     const now = parseFullRelease(version);
     return before !== undefined && (now === undefined || compareReleases(now, before) < 0);
   }

@@ -43,7 +43,7 @@ for (const [number, { peers, kinds, release, share }] of CLUSTERS.entries()) {
         } finally {
           await load.stop();
         }
-        const applied = Number(await appliedIndexOf(nodeFs, databaseOf(victim)));
+        const applied = await appliedIndexOf(nodeFs, databaseOf(victim));
         const kind = LOG_DAMAGES[(round + 2 * number) % LOG_DAMAGES.length] ?? 'zeroed block';
         const log = join(victim.dataDir, 'member/wal');
         const damage = await damageLog(nodeFs, log, kind, applied, random);

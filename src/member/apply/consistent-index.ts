@@ -7,11 +7,8 @@ import {
   encodeFingerprint,
   FINGERPRINT_KEY,
 } from '../../storage/entry-fingerprint.js';
+import { META, readMeta } from '../../storage/mvcc/meta-rows.js';
 import type { IndexRange } from '../auth/token-provider.js';
-
-const INDEX_KEY = Buffer.from('consistent_index');
-const TERM_KEY = Buffer.from('term');
-const CONF_STATE_KEY = Buffer.from('confState');
 
 /**
  * The index and term of the last applied entry, and the Raft configuration after it. They are
@@ -41,7 +38,7 @@ export class ConsistentIndex {
   /** Loads the values from the backend. */
   restore(): void {
     this.#index = storedIndexOf(this.#backend);
-    this.#term = readNumber(this.#backend.get('meta', TERM_KEY));
+    this.#term = readMeta(this.#backend, META.term) ?? 0;
     this.#storedIndex = this.#index;
     this.#lastContent = this.#index;
     this.#loadedIndex = this.#index;
@@ -117,7 +114,7 @@ export class ConsistentIndex {
 
   /** Returns the stored configuration as JSON, or undefined if there is none. */
   storedConfState(): string | undefined {
-    return this.#backend.get('meta', CONF_STATE_KEY)?.toString();
+    return readMeta(this.#backend, META.confState);
   }
 
   /** @param confState the configuration as JSON */
@@ -130,26 +127,22 @@ export class ConsistentIndex {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#index !== this.#storedIndex) {
       this.#storedIndex = this.#index;
-      this.#backend.put('meta', INDEX_KEY, numberBytes(this.#index));
-      if (this.#term > 0) this.#backend.put('meta', TERM_KEY, numberBytes(this.#term));
+      this.#backend.put('meta', META.appliedIndex.key, numberBytes(this.#index));
+      if (this.#term > 0) this.#backend.put('meta', META.term.key, numberBytes(this.#term));
       if (this.#lastRequest !== undefined) {
         this.#backend.put('meta', FINGERPRINT_KEY, encodeFingerprint(this, this.#lastRequest));
       }
     }
     if (this.#confStateChanged && this.#confState !== undefined) {
       this.#confStateChanged = false;
-      this.#backend.put('meta', CONF_STATE_KEY, Buffer.from(this.#confState));
+      this.#backend.put('meta', META.confState.key, Buffer.from(this.#confState));
     }
   }
 }
 
 /** Returns the index of the last entry whose changes a database has. */
 export function storedIndexOf(database: Pick<Backend, 'get'>): number {
-  return readNumber(database.get('meta', INDEX_KEY));
-}
-
-function readNumber(bytes: Buffer | undefined): number {
-  return bytes === undefined ? 0 : Number(bytes.readBigUInt64BE(0));
+  return readMeta(database, META.appliedIndex) ?? 0;
 }
 
 function numberBytes(value: number): Buffer {

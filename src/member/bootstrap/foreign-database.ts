@@ -3,6 +3,7 @@ import type { ConfState } from '../../raft/types.js';
 import type { Bucket, Row } from '../../storage/backend/backend.js';
 import { BboltError } from '../../storage/bbolt/bbolt-error.js';
 import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
+import { META } from '../../storage/mvcc/meta-rows.js';
 import { decodeConfState } from '../apply/conf-state-json.js';
 import type { StoredVersions } from './version-rules.js';
 
@@ -28,12 +29,12 @@ export class ForeignDatabase {
     this.file = file;
     this.clusterRows = clusterRows;
     this.hasKeys = hasKeys;
-    this.consistentIndex = numberOf(file, meta.get('consistent_index'));
-    const confState = meta.get('confState');
+    this.consistentIndex = numberOf(file, meta.get(META.appliedIndex.name));
+    const confState = meta.get(META.confState.name);
     this.confState = confState && decodeConfState(confState.toString());
     const cluster = clusterRows.find(([key]) => key.toString('latin1') === 'clusterVersion');
     this.versions = {
-      storage: meta.get('storageVersion')?.toString('latin1'),
+      storage: meta.get(META.storageVersion.name)?.toString('latin1'),
       cluster: cluster?.[1].toString('latin1'),
     };
   }
@@ -78,7 +79,7 @@ async function hasRows(file: BboltFile, name: Bucket): Promise<boolean> {
 
 function numberOf(file: BboltFile, bytes: Buffer | undefined): number {
   if (bytes === undefined) return 0;
-  if (bytes.length === 8) return Number(bytes.readBigUInt64BE(0));
+  if (bytes.length === 8) return META.appliedIndex.decode(bytes);
   const site = { file: file.path, offset: 0 };
-  throw new BboltError(site, `consistent_index has ${bytes.length} bytes instead of 8`);
+  throw new BboltError(site, `${META.appliedIndex.name} has ${bytes.length} bytes instead of 8`);
 }

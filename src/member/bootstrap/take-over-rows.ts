@@ -6,6 +6,7 @@ import type { Bucket } from '../../storage/backend/backend.js';
 import { RowFormError, rowNumber } from '../../storage/backend/row-form.js';
 import { BboltError } from '../../storage/bbolt/bbolt-error.js';
 import type { StoredElement } from '../../storage/bbolt/leaf.js';
+import { metaFormOf } from '../../storage/mvcc/meta-rows.js';
 import { isTombstoneKey, REVISION_KEY_BYTES } from '../../storage/mvcc/revision-key.js';
 import { shownRowKey } from '../../storage/offline/row-error.js';
 import { decodeLease } from '../lease/lease-row.js';
@@ -37,10 +38,9 @@ const CHECKS: Readonly<Partial<Record<Bucket, (key: Buffer, value: Buffer) => vo
   members: (_key, value) => void decodeMember(value.toString()),
   members_removed: (key) => void BigInt(`0x${key.toString()}`),
   meta(key, value) {
-    const name = key.toString('latin1');
-    if (name === 'consistent_index' || name === 'term') requireNumber(value);
-    else if (name === 'scheduledCompactRev' || name === 'finishedCompactRev')
-      requireRevision(value);
+    const form = metaFormOf(key);
+    if (form === 'number') requireNumber(value);
+    else if (form === 'revision') requireRevision(value);
   },
 };
 

@@ -11,7 +11,9 @@ import {
   type EntryFingerprint,
   FINGERPRINT_KEY,
 } from '../../storage/entry-fingerprint.js';
+import { META } from '../../storage/mvcc/meta-rows.js';
 import { mainRevisionOf } from '../../storage/mvcc/revision-key.js';
+import { MetaReader } from '../../storage/offline/meta-reader.js';
 import { DatabaseRowError } from '../../storage/offline/row-error.js';
 import type { DatabaseFormat } from '../../storage/snap/snapshot-file.js';
 
@@ -51,12 +53,12 @@ export async function openMemberDatabase(
     format === 'lmdb'
       ? lmdbReader(await LmdbFile.open(fs, path))
       : bboltReader(await BboltFile.open(fs, path));
-  const numberOf = async (name: string): Promise<number> => {
-    const value = await reader.meta(Buffer.from(name));
-    return value?.length === 8 ? Number(value.readBigUInt64BE()) : 0;
-  };
+  const meta = new MetaReader(path, (key) => reader.meta(key));
   try {
-    const applied = { index: await numberOf('consistent_index'), term: await numberOf('term') };
+    const applied = {
+      index: (await meta.getIfSound(META.appliedIndex)) ?? 0,
+      term: (await meta.getIfSound(META.term)) ?? 0,
+    };
     const fingerprint = decodeFingerprint(await reader.meta(FINGERPRINT_KEY), applied);
     return { ...reader, ...applied, path, fingerprint };
   } catch (error) {

@@ -8,6 +8,7 @@ import {
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { summaryOf } from '../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../storage/backend/backend.js';
+import { META } from '../../storage/mvcc/meta-rows.js';
 import { isTombstoneKey, mainRevisionOf } from '../../storage/mvcc/revision-key.js';
 import { refusal, staleSnapshot, unavailable } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
@@ -189,9 +190,9 @@ async function leaseTtls(snapshot: SourceSnapshot): Promise<Map<bigint, number>>
 /** Returns 0 if the source was never compacted. */
 async function compactedRevision(snapshot: SourceSnapshot): Promise<number> {
   let revision = 0;
-  for (const key of ['scheduledCompactRev', 'finishedCompactRev']) {
-    const mark = await snapshot.get('meta', key);
-    if (mark !== undefined) revision = Math.max(revision, mainRevisionOf(mark));
+  for (const { name, decode } of [META.scheduledCompaction, META.finishedCompaction]) {
+    const mark = await snapshot.get('meta', name);
+    if (mark !== undefined) revision = Math.max(revision, decode(mark));
   }
   return revision;
 }

@@ -10,6 +10,7 @@ import type { ServerStream } from '../../protocol/grpc/transport.js';
 import { SnapshotResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { fieldOf } from '../../protocol/proto/message-table.js';
 import { writeLengthPrefix } from '../../protocol/proto/wire/fields.js';
+import { META, readMeta } from '../../storage/mvcc/meta-rows.js';
 import { gainsFromThread, openSha256, type Sha256 } from '../../storage/snap/sha256.js';
 import { drained } from './methods.js';
 
@@ -18,7 +19,6 @@ const BLOB = fieldOf('etcdserverpb.SnapshotResponse', 'blob').number;
 const BLOB_HEAD_BYTES = 6;
 /** This many blocks are sent together, so that they take one system call. */
 const BLOCKS_PER_WRITE = 8;
-const STORAGE_VERSION_KEY = Buffer.from('storageVersion');
 
 /**
  * Handles Maintenance.Snapshot: sends the database as a bbolt file in blocks of 28 KiB, followed by
@@ -54,7 +54,7 @@ export async function sendSnapshot(
 }
 
 function storageVersion({ view }: DatabaseImage): string {
-  return view.get('meta', STORAGE_VERSION_KEY)?.toString() ?? '';
+  return readMeta(view, META.storageVersion) ?? '';
 }
 
 /**

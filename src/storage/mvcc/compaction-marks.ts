@@ -1,8 +1,6 @@
 import type { Backend } from '../backend/backend.js';
-import { encodeRevisionKey, mainRevisionOf } from './revision-key.js';
-
-const SCHEDULED = Buffer.from('scheduledCompactRev', 'latin1');
-const FINISHED = Buffer.from('finishedCompactRev', 'latin1');
+import { META, readMeta } from './meta-rows.js';
+import { encodeRevisionKey } from './revision-key.js';
 
 /**
  * The progress of compaction as stored in the bucket `meta`. After a restart, a scheduled
@@ -14,23 +12,21 @@ export interface CompactionMarks {
 }
 
 export function readCompactionMarks(backend: Backend): CompactionMarks {
-  return { scheduled: read(backend, SCHEDULED), finished: read(backend, FINISHED) };
+  return {
+    scheduled: readMeta(backend, META.scheduledCompaction),
+    finished: readMeta(backend, META.finishedCompaction),
+  };
 }
 
 export function markScheduled(backend: Backend, revision: number): void {
-  backend.put('meta', SCHEDULED, encodeRevisionKey(revision, 0));
+  backend.put('meta', META.scheduledCompaction.key, encodeRevisionKey(revision, 0));
 }
 
 export function markFinished(backend: Backend, revision: number): void {
-  backend.put('meta', FINISHED, encodeRevisionKey(revision, 0));
+  backend.put('meta', META.finishedCompaction.key, encodeRevisionKey(revision, 0));
 }
 
 export function removeCompactionMarks(backend: Backend): void {
-  backend.delete('meta', SCHEDULED);
-  backend.delete('meta', FINISHED);
-}
-
-function read(backend: Backend, key: Buffer): number | undefined {
-  const value = backend.get('meta', key);
-  return value === undefined ? undefined : mainRevisionOf(value);
+  backend.delete('meta', META.scheduledCompaction.key);
+  backend.delete('meta', META.finishedCompaction.key);
 }

@@ -8,6 +8,7 @@ import { VisibleRevision } from './key-history.js';
 import type { KeyIndex } from './key-index.js';
 import { lookUp } from './key-record.js';
 import { type KeyValueHash, KeyValueHasher } from './kv-hasher.js';
+import { META } from './meta-rows.js';
 import { encodeMainRevision, mainRevisionOf, subRevisionOf } from './revision-key.js';
 
 /** Maximum number of rows hashed in one turn of the event loop. */
@@ -20,7 +21,7 @@ const CHUNK_KEYS = 5000;
 const LOWEST_KEY = Buffer.alloc(1);
 
 /** Keys in the bucket `meta` whose values can differ even between members with the same state. */
-const UNHASHED_META = new Set(['consistent_index', 'term', 'storageVersion']);
+const UNHASHED_META = new Set([META.appliedIndex.name, META.term.name, META.storageVersion.name]);
 
 /** Whether the Hash RPC covers a row. */
 export function isHashedRow(bucket: string, key: Buffer): boolean {

@@ -3,6 +3,7 @@ import type { RangeBounds } from '../../base/range-bounds.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
 import { keyOfChecked } from '../../protocol/proto/hot/key-value.js';
 import type { Row } from '../backend/backend.js';
+import { META } from '../mvcc/meta-rows.js';
 import {
   encodeRevisionKey,
   isRevisionKey,
@@ -13,6 +14,7 @@ import {
 } from '../mvcc/revision-key.js';
 import type { PlacedRow } from '../placed-row.js';
 import { type Database, type DatabaseBucket, findBucket, type PageVisit } from './database.js';
+import { openMeta } from './meta-reader.js';
 import { DatabaseRowError } from './row-error.js';
 import { StoredChange } from './stored-change.js';
 
@@ -22,8 +24,6 @@ import { StoredChange } from './stored-change.js';
  * key is inside its value.
  */
 
-const FINISHED = Buffer.from('finishedCompactRev');
-const SCHEDULED = Buffer.from('scheduledCompactRev');
 const NEVER_COMPACTED = -1;
 
 /**
@@ -63,12 +63,12 @@ export interface Keyspace {
 
 /** @throws DatabaseDamage, DatabaseRowError */
 export async function openKeyspace(database: Database): Promise<Keyspace> {
-  const meta = await findBucket(database, 'meta');
+  const meta = await openMeta(database);
   const bucket = await findBucket(database, 'key');
   // A compaction can remove the newest row, if that is a deletion. The compaction's revision is
   // then higher than that of the last row, so it counts towards the current revision too.
-  const finished = compactionRevision(await meta?.get(FINISHED), database, FINISHED);
-  const scheduled = compactionRevision(await meta?.get(SCHEDULED), database, SCHEDULED);
+  const finished = (await meta.get(META.finishedCompaction)) ?? NEVER_COMPACTED;
+  const scheduled = (await meta.get(META.scheduledCompaction)) ?? NEVER_COMPACTED;
   const last = bucket === undefined ? 0 : await lastRevision(database, bucket);
   return {
     bucket,
@@ -144,10 +144,4 @@ async function lastRevision(database: Database, bucket: DatabaseBucket): Promise
     return mainRevisionOf(first[0]);
   }
   return 0;
-}
-
-function compactionRevision(value: Buffer | undefined, database: Database, key: Buffer): number {
-  if (value === undefined) return NEVER_COMPACTED;
-  if (isRevisionKey(value)) return mainRevisionOf(value);
-  throw new DatabaseRowError(database.path, 'meta', key, 'its value is not a revision');
 }

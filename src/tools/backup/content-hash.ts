@@ -1,6 +1,7 @@
 import { createHash, createHmac } from 'node:crypto';
 import { ByteBatch } from '../../base/byte-batch.js';
 import type { LeafPlaces } from '../../storage/bbolt/leaf.js';
+import { META } from '../../storage/mvcc/meta-rows.js';
 import type { EncryptionKeys } from '../encryption/encryption-keys.js';
 
 /*
@@ -9,7 +10,7 @@ import type { EncryptionKeys } from '../encryption/encryption-keys.js';
  */
 
 /** Rows of the bucket `meta` that say how far the member has applied the Raft log. */
-const LOG_POSITION: readonly string[] = ['consistent_index', 'term'];
+const LOG_POSITION: readonly string[] = [META.appliedIndex.name, META.term.name];
 /**
  * Marks the start of a bucket in the sequence of lengths that is hashed. No key has this length.
  */

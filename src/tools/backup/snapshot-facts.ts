@@ -4,6 +4,7 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import type { BboltFile } from '../../storage/bbolt/bbolt-file.js';
 import type { LeafPlaces } from '../../storage/bbolt/leaf.js';
 import { ELEMENT_BYTES } from '../../storage/bbolt/page.js';
+import { META } from '../../storage/mvcc/meta-rows.js';
 import {
   isTombstoneKey,
   mainRevisionOf,
@@ -11,6 +12,7 @@ import {
 } from '../../storage/mvcc/revision-key.js';
 import { findBucket, isLmdbFile } from '../../storage/offline/database.js';
 import { openKeyspace } from '../../storage/offline/keyspace.js';
+import { openMeta } from '../../storage/offline/meta-reader.js';
 import { readBboltFile } from '../files/bbolt/read-bbolt.js';
 import { withDatabase } from '../files/database/database.js';
 import { fileHashKv } from '../files/keys/file-hash-kv.js';
@@ -104,18 +106,18 @@ export async function snapshotFacts(
 async function readMetadata(fs: Fs, path: string): Promise<Omit<SnapshotFacts, 'hashKv' | 'keys'>> {
   return withDatabase(fs, path, async (database) => {
     const { currentRevision, compactRevision } = await openKeyspace(database);
-    const meta = await findBucket(database, 'meta');
+    const meta = await openMeta(database);
     const auth = await findBucket(database, 'auth');
-    const number = async (key: string, bucket = meta): Promise<number> => {
-      const value = await bucket?.get(Buffer.from(key));
-      return value?.length === 8 ? Number(value.readBigUInt64BE()) : 0;
-    };
+    const authRevision = await auth?.get(Buffer.from('authRevision'));
     return {
       revision: currentRevision,
       compactRevision,
-      raftTerm: await number('term'),
-      raftIndex: await number('consistent_index'),
-      auth_revision: Math.max(1, await number('authRevision', auth)),
+      raftTerm: (await meta.getIfSound(META.term)) ?? 0,
+      raftIndex: (await meta.getIfSound(META.appliedIndex)) ?? 0,
+      auth_revision: Math.max(
+        1,
+        authRevision?.length === 8 ? Number(authRevision.readBigUInt64BE()) : 0,
+      ),
       auth_enabled: (await auth?.get(Buffer.from('authEnabled')))?.[0] === 1,
     };
   });

@@ -5,7 +5,9 @@ import type { TimeEvidence } from '../../base/time-span.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import { Lease } from '../../protocol/proto/gen/leasepb/lease.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { META } from '../../storage/mvcc/meta-rows.js';
 import { type Database, findBucket } from '../../storage/offline/database.js';
+import { openMeta } from '../../storage/offline/meta-reader.js';
 import type { StoredChange } from '../../storage/offline/stored-change.js';
 import { LeaseClocks } from '../decoding/lease-clocks.js';
 import { FileIndex } from '../files/keys/index/file-index.js';
@@ -236,13 +238,10 @@ async function identityOf(database: Database): Promise<SourceIdentity> {
       for (const [id] of rows) if (/^[0-9a-f]+$/.test(`${id}`)) members.push(BigInt(`0x${id}`));
     }
   }
-  const meta = await findBucket(database, 'meta');
-  const numberOf = async (name: string): Promise<number> => {
-    const value = await meta?.get(Buffer.from(name));
-    return value?.length === 8 ? Number(value.readBigUInt64BE()) : 0;
-  };
+  const meta = await openMeta(database);
   const { current: revision } = await revisionsOf(database);
-  const [term, index] = [await numberOf('term'), await numberOf('consistent_index')];
+  const term = (await meta.getIfSound(META.term)) ?? 0;
+  const index = (await meta.getIfSound(META.appliedIndex)) ?? 0;
   return { members, position: index > 0 ? { revision, term, index } : undefined };
 }
 

@@ -205,7 +205,7 @@ class Life {
       clients.revision += 1;
       return;
     }
-    const last = Number(await appliedIndexOf(nodeFs, path));
+    const last = await appliedIndexOf(nodeFs, path);
     await writeFile(path, before);
     await setStoredIndex(path, last);
     clients.revision -= 3;

@@ -53,7 +53,7 @@ async function writeBetween(
   const hasDiverged = shape === 'skipped' || shape === 'repeated';
   if ((isLast && hasDiverged) || (at === 1 && shape === 'restored')) return undefined;
   const base = at === 0 ? undefined : { fs, path: databaseIn(stops[at - 1] ?? '') };
-  const from = base ? Number(await appliedIndexOf(fs, base.path)) : 0;
+  const from = base ? await appliedIndexOf(fs, base.path) : 0;
   const log = await LogReader.open(fs, isLast ? members[0].walDirectory : (stops[at] ?? ''));
   try {
     const last = Math.min(lastSoundIndex(log.outline, from), log.outline.hardState.commit);

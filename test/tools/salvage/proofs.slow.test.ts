@@ -211,7 +211,7 @@ async function harm(
   if (choice === 0) return [];
   if (choice > 2) return damageFiles(aged, random, member);
   const path = databaseOf(member.dataDirectory);
-  const index = Number(await appliedIndexOf(nodeFs, path));
+  const index = await appliedIndexOf(nodeFs, path);
   if (choice === 1) await cp(databaseOf(aged.record.olderCopies.at(-1)?.directory ?? ''), path);
   await setStoredIndex(path, choice === 1 ? index : index - 1 - random.integer(20));
   return [

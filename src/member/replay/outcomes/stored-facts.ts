@@ -1,6 +1,7 @@
 import { isSystemError } from '../../../base/platform/errno.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import type { Row } from '../../../storage/backend/backend.js';
+import { META } from '../../../storage/mvcc/meta-rows.js';
 import {
   type Database,
   findBucket,
@@ -8,6 +9,7 @@ import {
   rowsOf,
 } from '../../../storage/offline/database.js';
 import { openKeyspace } from '../../../storage/offline/keyspace.js';
+import { openMeta } from '../../../storage/offline/meta-reader.js';
 import { DatabaseRowError } from '../../../storage/offline/row-error.js';
 
 /*
@@ -59,12 +61,9 @@ export function isUnusable(error: unknown): error is Error {
 }
 
 export async function factsOf(database: Database): Promise<StoredFacts> {
-  const meta = await findBucket(database, 'meta');
+  const meta = await openMeta(database);
   const cluster = await findBucket(database, 'cluster');
-  const numberOf = async (bucket: string, key: string): Promise<number> => {
-    const value = await (await findBucket(database, bucket))?.get(Buffer.from(key));
-    return value?.length === 8 ? Number(value.readBigUInt64BE()) : 0;
-  };
+  const authRevision = await (await findBucket(database, 'auth'))?.get(Buffer.from('authRevision'));
   const { currentRevision, compactRevision } = await openKeyspace(database);
   const idsOf = async (name: string): Promise<Set<bigint>> => {
     const names = (await rowsOf(database, name)).map(([key]) => key.toString());
@@ -73,8 +72,8 @@ export async function factsOf(database: Database): Promise<StoredFacts> {
   const leases = await rowsOf(database, 'lease', MAX_LEASES);
   return {
     path: database.path,
-    appliedIndex: await numberOf('meta', 'consistent_index'),
-    isIndexExact: (await meta?.get(Buffer.from('term'))) !== undefined,
+    appliedIndex: (await meta.getIfSound(META.appliedIndex)) ?? 0,
+    isIndexExact: (await meta.bytes(META.term)) !== undefined,
     revision: currentRevision,
     compacted: Math.max(0, compactRevision),
     version: (await cluster?.get(Buffer.from('clusterVersion')))?.toString() ?? '',
@@ -82,7 +81,7 @@ export async function factsOf(database: Database): Promise<StoredFacts> {
     removedMembers: await idsOf('members_removed'),
     leases: new Set(leases.flatMap(([key]) => (key.length === 8 ? key.readBigInt64BE() : []))),
     hasAllLeases: leases.length < MAX_LEASES,
-    authRevision: await numberOf('auth', 'authRevision'),
+    authRevision: authRevision?.length === 8 ? Number(authRevision.readBigUInt64BE()) : 0,
     admissionRows: {
       alarm: await rowsOf(database, 'alarm'),
       auth: await rowsOf(database, 'auth'),

@@ -13,6 +13,7 @@ import { type Backend, BUCKETS, type Bucket, type Row } from '../../../storage/b
 import { MemoryBackend } from '../../../storage/backend/memory.js';
 import type { DeferredRows } from '../../../storage/backend/sorted-rows.js';
 import { markScheduled, removeCompactionMarks } from '../../../storage/mvcc/compaction-marks.js';
+import { META } from '../../../storage/mvcc/meta-rows.js';
 import { MvccStore } from '../../../storage/mvcc/store.js';
 import {
   type Database,
@@ -178,7 +179,7 @@ export class Replay {
     await backend.commit();
     // etcd 3.4 never writes the row `confState`. Some of its patch releases conclude from that row
     // that a later release wrote the database, so it is removed.
-    if (isOfSeries(this.version, '3.4')) backend.delete('meta', keyBytes('confState'));
+    if (isOfSeries(this.version, '3.4')) backend.delete('meta', META.confState.key);
     if (backend instanceof PassingBackend) return this.#options.onRows(backend.takeRows());
     const snapshot = await backend.snapshot();
     try {

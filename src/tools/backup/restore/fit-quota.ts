@@ -2,6 +2,7 @@ import { humanizeBytes } from '../../../base/go-format.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { type StreamedBucket, streamBboltFile } from '../../../storage/bbolt/stream-file.js';
+import { META } from '../../../storage/mvcc/meta-rows.js';
 import { encodeRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import type { DatabaseBucket } from '../../../storage/offline/database.js';
 import { appendHash } from '../../../storage/snap/snapshot-checksum.js';
@@ -33,7 +34,7 @@ const UNKNOWN_GROWTH = 1.25;
 /** A database up to this size is assumed to fit any quota. */
 const SMALL_BYTES = 4 * 1024 * 1024;
 /** The rows of the bucket `meta` that record the revision of the last compaction. */
-const COMPACTION_MARKS = ['finishedCompactRev', 'scheduledCompactRev'];
+const COMPACTION_MARKS = [META.finishedCompaction.name, META.scheduledCompaction.name];
 
 /** Returns the size up to which a database with stored changes keeps its earlier revisions. */
 export function sizeLimit({

@@ -4,6 +4,7 @@ import { Lease } from '../../../protocol/proto/gen/leasepb/lease.js';
 import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { RowFormError, rowNumber } from '../../../storage/backend/row-form.js';
+import { metaFormOf, requireMetaForm } from '../../../storage/mvcc/meta-rows.js';
 import {
   isRevisionKey,
   isTombstoneKey,
@@ -76,17 +77,11 @@ function decodeKeyRow([key, value]: Row): DecodedRow {
 }
 
 function decodeMetaRow([key, value]: Row): DecodedRow {
-  switch (key.toString('latin1')) {
-    case 'consistent_index':
-    case 'term':
-      return numberRow(key, value);
-    case 'scheduledCompactRev':
-    case 'finishedCompactRev':
-      if (!isRevisionKey(value)) throw new RowFormError('its value is not a revision');
-      return { kind: 'revision', key, main: mainRevisionOf(value), sub: subRevisionOf(value) };
-    default:
-      return { kind: 'text', key, value };
-  }
+  const form = metaFormOf(key);
+  requireMetaForm({ form }, value);
+  if (form === 'number') return numberRow(key, value);
+  if (form === 'text') return { kind: 'text', key, value };
+  return { kind: 'revision', key, main: mainRevisionOf(value), sub: subRevisionOf(value) };
 }
 
 function numberRow(key: Buffer, value: Buffer): DecodedRow {

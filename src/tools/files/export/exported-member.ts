@@ -12,6 +12,7 @@ import {
 import type { BackendSnapshot } from '../../../storage/backend/backend.js';
 import type { ConfState } from '../../../storage/conf-state.js';
 import { FOLLOW_STATE_KEY } from '../../../storage/follow-rows.js';
+import { META, readMeta } from '../../../storage/mvcc/meta-rows.js';
 import type { V2Member, V2Membership } from '../../../storage/snap/v2-store-json.js';
 import { readWal, validSnapshots, WAL_BEGINNING } from '../../../storage/wal/reader.js';
 import { decodeWalIdentity, type HardState } from '../../../storage/wal/record-types.js';
@@ -55,7 +56,7 @@ export async function readExportedMember(source: MemberSource): Promise<Exported
   const { fs, logger, walDirectory, snapshot } = source;
   refuseStandby(snapshot);
   const start = (await validSnapshots(fs, walDirectory, { logger })).at(-1) ?? WAL_BEGINNING;
-  const index = readNumber(snapshot.get('meta', Buffer.from('consistent_index')));
+  const index = readMeta(snapshot, META.appliedIndex) ?? 0;
   // The log can be as large as the database, so load only the data of the entries after `index`.
   // The database already contains the earlier entries.
   const log = await readWal(fs, walDirectory, start, { logger, dataAfter: index });
@@ -70,8 +71,7 @@ export async function readExportedMember(source: MemberSource): Promise<Exported
   }
   const applied = log.entries[index - start.index - 1];
   const term =
-    applied?.term ??
-    (index === start.index ? start.term : readNumber(snapshot.get('meta', Buffer.from('term'))));
+    applied?.term ?? (index === start.index ? start.term : (readMeta(snapshot, META.term) ?? 0));
   const entries = log.entries.slice(Math.max(0, index - start.index));
   for (const entry of entries) requirePortable(entry);
   // The stored commit index lags, and `etcd --force-new-cluster` would drop the entries after it.
@@ -162,8 +162,4 @@ function confStateOf(members: readonly V2Member[]): ConfState {
     learnersNext: [],
     autoLeave: false,
   };
-}
-
-function readNumber(bytes: Buffer | undefined): number {
-  return bytes === undefined ? 0 : Number(bytes.readBigUInt64BE(0));
 }

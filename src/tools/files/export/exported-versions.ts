@@ -1,6 +1,7 @@
 import { compareVersions, isAtLeast } from '../../../base/release.js';
 import type { BackendSnapshot } from '../../../storage/backend/backend.js';
 import { decodeDowngrade } from '../../../storage/downgrade-row.js';
+import { META, readMeta } from '../../../storage/mvcc/meta-rows.js';
 
 /** The releases of etcd that an export can be made for, oldest first. */
 export const EXPORT_TARGETS = ['3.4', '3.5', '3.6', '3.7'] as const;
@@ -39,11 +40,11 @@ export function exportedVersions(
   snapshot: BackendSnapshot,
   wanted: ExportTarget | undefined,
 ): ExportedVersions {
-  const read = (bucket: 'meta' | 'cluster', key: string): string | undefined =>
-    snapshot.get(bucket, Buffer.from(key))?.toString('latin1');
-  const cluster = read('cluster', 'clusterVersion');
-  const storage = read('meta', 'storageVersion');
-  const downgrade = decodeDowngrade(read('cluster', 'downgrade') ?? '{}');
+  const clusterRow = (key: string): string | undefined =>
+    snapshot.get('cluster', Buffer.from(key))?.toString('latin1');
+  const cluster = clusterRow('clusterVersion');
+  const storage = readMeta(snapshot, META.storageVersion);
+  const downgrade = decodeDowngrade(clusterRow('downgrade') ?? '{}');
   const hasPeers = [...snapshot.range('members', Buffer.alloc(1), undefined, 2)].length > 1;
   const target = wanted ?? defaultTarget(downgrade ?? (hasPeers ? cluster : undefined));
   const isTooNew = (version: string | undefined): boolean => compareVersions(version, target) > 0;
@@ -51,10 +52,10 @@ export function exportedVersions(
   const leftOut = new Set<string>();
   if (isTooNew(cluster)) leftOut.add('cluster/clusterVersion');
   if (isTooNew(downgrade)) leftOut.add('cluster/downgrade');
-  if (isTooNew(storage) || isTooNew('3.6')) leftOut.add('meta/storageVersion');
+  if (isTooNew(storage) || isTooNew('3.6')) leftOut.add(`meta/${META.storageVersion.name}`);
   // etcd 3.5 introduced these two rows. Some patch releases of 3.4 conclude from them that a later
   // release wrote the data, so they are left out if the target is 3.4.
-  if (isTooNew('3.5')) leftOut.add('meta/term').add('meta/confState');
+  if (isTooNew('3.5')) leftOut.add(`meta/${META.term.name}`).add(`meta/${META.confState.name}`);
 
   // The cluster version is stored twice: etcd 3.6 and later read it from the database, and older
   // releases from the `.snap` file. If the export keeps a storage version, it is meant for 3.6 or

@@ -24,7 +24,7 @@ export async function outdatedPhrase(fs: Fs, file: string): Promise<string | und
   // A running member commits its database before it writes a `.snap` file. Listing the files before
   // reading the database ensures that a new snapshot does not make it look outdated.
   const names = await fs.readDirectory(snap);
-  const applied = Number(await appliedIndexOf(fs, file));
+  const applied = await appliedIndexOf(fs, file);
   const later = names.filter((name) => snapshotIndexOf(name) > applied);
   // An old `db.lmdb` does no harm if the member's next start replaces it. That happens if etcd's
   // database (`db`) lies beside it and is imported, or, as checked below, if a database that came

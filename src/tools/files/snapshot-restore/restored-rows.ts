@@ -10,6 +10,7 @@ import { BUCKETS, type Bucket, type Row, type RowBatch } from '../../../storage/
 import type { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { type DatabaseRowsOptions, databaseRows } from '../../../storage/bbolt/database-rows.js';
 import { FOLLOW_STATE_KEY, isFollowRow } from '../../../storage/follow-rows.js';
+import { META } from '../../../storage/mvcc/meta-rows.js';
 import { encodeRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { userKeyOf } from '../keys/key-rows.js';
 
@@ -23,9 +24,6 @@ export interface RestoredCluster {
 
 /** Term of all log entries of a restored member. */
 export const RESTORED_TERM = 1;
-
-/** The row of `meta` with the revision up to which a member compacts when it starts. */
-const SCHEDULED_COMPACTION = 'scheduledCompactRev';
 
 const REPLACED_BUCKETS = ['members', 'members_removed', 'meta'] as const;
 type ReplacedBucket = (typeof REPLACED_BUCKETS)[number];
@@ -96,8 +94,8 @@ export function planChanges(
 /** Returns the changes that bump the revision of a snapshot, and leave its members as they are. */
 export function planBump(meta: readonly Row[], bumped: number): RowChanges & { lastKeyRow: Row } {
   const revision = encodeRevisionKey(bumped, 0);
-  const others = meta.filter(([key]) => String(key) !== SCHEDULED_COMPACTION);
-  const rows = sorted([...others, [Buffer.from(SCHEDULED_COMPACTION), revision]]);
+  const others = meta.filter(([key]) => !key.equals(META.scheduledCompaction.key));
+  const rows = sorted([...others, [META.scheduledCompaction.key, revision]]);
   // The row belongs to no key and has an empty value. It only raises the latest revision.
   return { replaced: new Map([['meta', rows]]), lastKeyRow: [revision, Buffer.alloc(0)] };
 }
@@ -128,11 +126,11 @@ function restoredMeta(meta: readonly Row[], peers: readonly FirstMember[]): Row[
   const rows = new Map<string, Buffer>(
     kept.map(([key, value]) => [key.toString('latin1'), Buffer.from(value)]),
   );
-  rows.set('consistent_index', u64(peers.length));
-  rows.set('term', u64(RESTORED_TERM));
+  rows.set(META.appliedIndex.name, u64(peers.length));
+  rows.set(META.term.name, u64(RESTORED_TERM));
   // `confState` lists Raft's voters. etcd's own restore leaves the old ones in it, but they do not
   // exist in the new cluster, so we write the new ones.
-  if (rows.has('confState')) rows.set('confState', confStateJson(peers));
+  if (rows.has(META.confState.name)) rows.set(META.confState.name, confStateJson(peers));
   return sorted([...rows].map(([key, value]): Row => [Buffer.from(key, 'latin1'), value]));
 }
 

@@ -1,5 +1,6 @@
 import { crc32c } from '../../../base/crc32c.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { META } from '../../../storage/mvcc/meta-rows.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import type { DatabaseBucket } from '../../../storage/offline/database.js';
 import { openKeyspace, type UserKeyOf } from '../../../storage/offline/keyspace.js';
@@ -7,8 +8,6 @@ import { readDatabase } from '../database/database.js';
 import { pageProgress } from '../database/file-hash.js';
 import { LiveKeyCount } from '../keys/live-key-count.js';
 import type { SnapshotStatus, SnapshotStatusOptions } from './snapshot-summary.js';
-
-const VERSION_KEY = Buffer.from('storageVersion');
 
 /**
  * Computes the status of a member's LMDB file. Except for the size, the result equals the status of
@@ -32,7 +31,8 @@ export function memberStatus(
     for await (const bucket of database.buckets()) {
       hash = crc32c(Buffer.from(bucket.name, 'latin1'), hash);
       if (bucket.name === 'key') keyBucket = bucket;
-      if (bucket.name === 'meta') version = (await bucket.get(VERSION_KEY))?.toString() ?? '';
+      if (bucket.name === 'meta')
+        version = (await bucket.get(META.storageVersion.key))?.toString() ?? '';
       for await (const rows of bucket.rows({ visit, reuses: true })) {
         for (const row of rows) {
           hash = crc32c(row[1], crc32c(row[0], hash));

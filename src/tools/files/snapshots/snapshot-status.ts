@@ -4,6 +4,7 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import { BboltError } from '../../../storage/bbolt/bbolt-error.js';
 import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { elementsOf, type StoredElement } from '../../../storage/bbolt/leaf.js';
+import { META } from '../../../storage/mvcc/meta-rows.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { isLmdbFile } from '../../../storage/offline/database.js';
 import { SnapshotChecksumError, startHashCheck } from '../../../storage/snap/snapshot-checksum.js';
@@ -83,8 +84,6 @@ async function sumUp(
   return { hash, revision, totalKey, totalPairs, totalSize: file.bytes, version };
 }
 
-const VERSION_KEY = Buffer.from('storageVersion');
-
 function isVersion({ key }: StoredElement): boolean {
-  return key.equals(VERSION_KEY);
+  return key.equals(META.storageVersion.key);
 }

@@ -1,4 +1,3 @@
-import { keyBytes } from '../../../base/bytes.js';
 import { isOfSeries } from '../../../base/release.js';
 import { decodeConfState } from '../../../member/apply/conf-state-json.js';
 import { loadV2Members } from '../../../member/bootstrap/logged-membership.js';
@@ -8,10 +7,11 @@ import { applyMemberEntry } from '../../../member/replay/state/member-entries.js
 import type { Replay } from '../../../member/replay/state/replay.js';
 import type { ConfState } from '../../../raft/types.js';
 import { MemoryBackend } from '../../../storage/backend/memory.js';
-import { findBucket } from '../../../storage/offline/database.js';
+import { META } from '../../../storage/mvcc/meta-rows.js';
 import { lastSoundIndex } from '../../../storage/offline/log-coverage.js';
 import { newestSnapshot, snapDirectoryOf } from '../../../storage/offline/log-directory.js';
 import { type LogEntry, LogReader } from '../../../storage/offline/log-reader.js';
+import { openMeta } from '../../../storage/offline/meta-reader.js';
 import { filesFrom } from '../../../storage/offline/wal-tail.js';
 import type { StateFiles } from './state-files.js';
 
@@ -69,10 +69,8 @@ async function membersOfV2Store(files: StateFiles): Promise<Member[] | undefined
 
 /** Returns the ids that Raft uses, which a database has since etcd 3.5. */
 async function raftMembers({ database }: StateFiles): Promise<ConfState | undefined> {
-  const row = await database?.read(async (base) =>
-    (await findBucket(base, 'meta'))?.get(keyBytes('confState')),
-  );
-  return row && decodeConfState(row.toString());
+  const json = await database?.read(async (base) => (await openMeta(base)).get(META.confState));
+  return json === undefined ? undefined : decodeConfState(json);
 }
 
 function agreesWithRaft(members: readonly Member[], raft: ConfState | undefined): boolean {

@@ -7,11 +7,13 @@ import {
   type LoggedRequest,
   loggedRequestOf,
 } from '../../../member/replay/outcomes/logged-request.js';
-import { DatabaseChangedError, findBucket, rowsOf } from '../../../storage/offline/database.js';
+import { META } from '../../../storage/mvcc/meta-rows.js';
+import { DatabaseChangedError, rowsOf } from '../../../storage/offline/database.js';
 import { findLog, NoLogError } from '../../../storage/offline/find-log.js';
 import { endOf, lastSoundIndex } from '../../../storage/offline/log-coverage.js';
 import { snapDirectoryOf } from '../../../storage/offline/log-directory.js';
 import { LogReader } from '../../../storage/offline/log-reader.js';
+import { openMeta } from '../../../storage/offline/meta-reader.js';
 import { filesFrom } from '../../../storage/offline/wal-tail.js';
 import { appliedIndexOf } from '../../files/database/applied-index.js';
 import { databasePath, withDatabase } from '../../files/database/database.js';
@@ -71,7 +73,7 @@ export async function lagOf(fs: Fs, path: string, walDirectory?: string): Promis
   const file = await databasePath(fs, path, walDirectory);
   const dataDirectory = dataDirectoryOf(file);
   if (dataDirectory === undefined) return undefined;
-  const appliedIndex = Number(await appliedIndexOf(fs, file));
+  const appliedIndex = await appliedIndexOf(fs, file);
   const examined = await orFault(async () => {
     const files = await findLog(fs, walDirectory || dataDirectory);
     const log = await LogReader.open(fs, await filesFrom(fs, files, appliedIndex));
@@ -174,7 +176,7 @@ async function examineLog(
 function mayHaveMember(fs: Fs, path: string, id: bigint): Promise<boolean> {
   return withDatabase(fs, path, async (database) => {
     // etcd 3.4, which stores no term, does not keep the list in its database up to date.
-    const hasTerm = await (await findBucket(database, 'meta'))?.get(Buffer.from('term'));
+    const hasTerm = await (await openMeta(database)).bytes(META.term);
     const members = await rowsOf(database, 'members');
     if (id === 0n || hasTerm === undefined || members.length === 0) return true;
     const all = [...members, ...(await rowsOf(database, 'members_removed'))];

@@ -4,6 +4,7 @@ import { withOpenFile } from '../../../base/platform/files/whole-file.js';
 import { LMDB_PAGE_BYTES } from '../../../storage/backend/lmdb-page.js';
 import { decodeMetaPage, encodeMetaPage } from '../../../storage/bbolt/meta.js';
 import { decodePageHeader, PAGE_BYTES, PAGE_HEADER_BYTES } from '../../../storage/bbolt/page.js';
+import { META } from '../../../storage/mvcc/meta-rows.js';
 import { isRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import type { DatabaseView } from '../../../storage/offline/database.js';
 import { scanLeaves } from '../../files/database/scan-keys.js';
@@ -26,8 +27,6 @@ const MAX_SEARCHED_BYTES = 64 * 1024 * 1024;
 
 /** A search returns at most this many commits, because examining each may read the whole file. */
 const MAX_FOUND_COMMITS = 3;
-
-const INDEX_NAME = 'consistent_index';
 
 /** Tells an LMDB file from a bbolt file by its name, because its first bytes may be damaged. */
 export function hasLmdbName(path: string): boolean {
@@ -118,10 +117,10 @@ async function newestRoots(fs: Fs, path: string, lastIndex: number) {
     if (last !== undefined) lastPut = mainRevisionOf(last[0]);
     if (rows[0]?.[0].toString() !== 'alarm') continue;
     const meta = rows.find(([key]) => key.toString() === 'meta')?.[1];
-    const at = meta?.indexOf(INDEX_NAME) ?? -1;
-    const start = at + INDEX_NAME.length;
+    const at = meta?.indexOf(META.appliedIndex.key) ?? -1;
+    const start = at + META.appliedIndex.key.length;
     if (meta === undefined || at < 0 || start + 8 > meta.length) continue;
-    const index = Number(meta.readBigUInt64BE(start));
+    const index = META.appliedIndex.decode(meta.subarray(start));
     if (index <= lastIndex) roots.push({ page: leaf.page, index });
   }
   roots.sort((a, b) => b.index - a.index);
