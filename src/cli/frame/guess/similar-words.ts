@@ -3,7 +3,7 @@
  * name. It is used to suggest the right line after a mistyped one.
  */
 
-import { editDistance } from '../../../base/suggestions.js';
+import leven from 'leven';
 
 /** The verbs of subcommands, with the words that other tools use for them. */
 const VERBS: Readonly<Record<string, readonly string[]>> = {
@@ -35,7 +35,7 @@ export function typingErrors(typed: string, word: string): number | undefined {
   if (typed.length < 3) return undefined;
   if (hasSwappedLetters(typed, word)) return 1;
   // People seldom get the first letter wrong: "mount" is not a misspelt "count".
-  const errors = typed[0] === word[0] ? editDistance(typed, word) : Infinity;
+  const errors = typed[0] === word[0] ? leven(typed, word) : Infinity;
   return errors <= (typed.length <= SHORT_WORD ? 1 : 2) ? errors : undefined;
 }
 
