@@ -157,6 +157,8 @@ async function bundle({ define = {}, ...inputOptions }, outputOptions = {}) {
   const { output } = await rolldown({
     platform: 'node',
     external: EXTERNAL,
+    // The package's main file is UMD, whose calls of `require` a bundler cannot follow.
+    resolve: { alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' } },
     transform: { target: 'node20', define: { ...CONSTANTS, ...define } },
     // A module may be loaded late by one part of the program, and at once by another.
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },

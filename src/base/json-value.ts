@@ -1,19 +1,22 @@
+import { type JSONVisitor, printParseErrorCode, visit } from 'jsonc-parser';
 import { type PlainValue, plainObject } from './plain-value.js';
 
 /** Maximum nesting depth. Kubernetes' own objects have fewer than 100 levels. */
 const MAX_DEPTH = 1_000;
 /** Matches a number that may exceed 2^53, which JSON.parse would round. */
 const LONG_NUMBER = /\d{16}/;
-const TOKEN =
-  /[\s,:]*(?:([{}[\]])|"([^"\\]*(?:\\.[^"\\]*)*)("?)|(-?\d+(?:\.\d*)?(?:[eE][-+]?\d*)?)|(true|false|null))/sy;
+/** The library's errors within a string. They leave no doubt about the structure around it. */
+const STRING_ERRORS = ['InvalidCharacter', 'InvalidEscapeCharacter', 'InvalidUnicode'];
+/** Thrown to end a visit. The library would go on after an error, and guess the structure. */
+const STOP = new Error('the JSON is not read any further');
 
 /** The character index at which parsing failed, and the reason. */
-interface JsonFault {
+export interface JsonFault {
   readonly end: number;
   readonly reason: string;
 }
 
-/** The parsed JSON. If there is a fault, the value contains what was parsed before the fault. */
+/** The parsed JSON. If there is a fault, the value contains what could be parsed. */
 export interface JsonValue {
   readonly value: PlainValue;
   readonly fault: JsonFault | undefined;
@@ -32,7 +35,7 @@ export function readJson(text: string): JsonValue | undefined {
       // The JSON is damaged, so parse as much of it as possible.
     }
   }
-  return new Reader(text).read();
+  return readExactly(text);
 }
 
 function isDeeper(value: PlainValue, depth: number): boolean {
@@ -41,84 +44,82 @@ function isDeeper(value: PlainValue, depth: number): boolean {
   return Object.values(value).some((member) => isDeeper(member, depth - 1));
 }
 
-class Reader {
-  readonly #text: string;
-  #position = 0;
-  #fault: JsonFault | undefined;
-
-  constructor(text: string) {
-    this.#text = text;
-  }
-
-  read(): JsonValue | undefined {
-    const value = this.#value(MAX_DEPTH);
-    if (value === undefined) return undefined;
-    const rest = this.#text.slice(this.#position);
-    if (this.#fault === undefined && rest.trim() !== '') this.#stop('text after the JSON value');
-    return { value, fault: this.#fault };
-  }
-
-  #stop(reason: string, end: number = this.#position): void {
-    this.#fault ??= { end, reason };
-  }
-
-  /**
-   * Reads a value. Returns undefined at the end of an object or array, or if the JSON is damaged.
-   */
-  #value(depth: number): PlainValue | undefined {
-    TOKEN.lastIndex = this.#position;
-    const match = TOKEN.exec(this.#text);
-    if (match === null || depth === 0) {
-      this.#stop(depth === 0 ? `more than ${MAX_DEPTH} levels` : 'damaged JSON');
-      return undefined;
-    }
-    this.#position = TOKEN.lastIndex;
-    const [, bracket, content, quote, number, word] = match;
-    if (bracket === '{') return this.#object(depth);
-    if (bracket === '[') return this.#array(depth);
-    if (bracket !== undefined) return undefined;
-    if (content !== undefined) {
-      if (quote === '') this.#stop('damaged JSON', this.#text.length);
-      return unescaped(content);
-    }
-    if (number !== undefined) return numberOf(number);
-    return word === 'null' ? null : word === 'true';
-  }
-
-  #object(depth: number): PlainValue {
-    const members: [string, PlainValue][] = [];
-    for (;;) {
-      const name = this.#value(depth - 1);
-      if (typeof name !== 'string' || this.#fault !== undefined) break;
-      const value = this.#value(depth - 1);
-      if (value === undefined) break;
-      members.push([name, value]);
-      if (this.#fault !== undefined) break;
-    }
-    return plainObject(members);
-  }
-
-  #array(depth: number): PlainValue {
-    const items: PlainValue[] = [];
-    for (;;) {
-      const item = this.#value(depth - 1);
-      if (item === undefined) return items;
-      items.push(item);
-      if (this.#fault !== undefined) return items;
-    }
-  }
-}
-
-function unescaped(content: string): string {
-  try {
-    return JSON.parse(`"${content}"`);
-  } catch {
-    // The string has an invalid escape or a control character, so return it undecoded.
-    return content;
-  }
+function readExactly(text: string): JsonValue | undefined {
+  const outermost: PlainValue[] = [];
+  /** The lists and objects that are open, the innermost last. */
+  const open: object[] = [outermost];
+  let name = '';
+  const add = (value: PlainValue): void => {
+    const parent = open.at(-1);
+    if (Array.isArray(parent)) parent.push(value);
+    else (parent as Record<string, PlainValue>)[name] = value;
+  };
+  const begin = (container: PlainValue & object): void => {
+    add(container);
+    open.push(container);
+  };
+  const fault = visitJson(text, {
+    onObjectBegin: () => begin(plainObject([])),
+    onArrayBegin: () => begin([]),
+    onObjectEnd: () => open.pop(),
+    onArrayEnd: () => open.pop(),
+    onObjectProperty: (property) => {
+      name = property;
+    },
+    onLiteralValue: (value, offset, length) =>
+      add(typeof value === 'number' ? numberOf(text.slice(offset, offset + length)) : value),
+  });
+  const [value] = outermost;
+  return value === undefined ? undefined : { value, fault };
 }
 
 function numberOf(text: string): number | bigint {
   const number = Number(text);
-  return /^-?\d+$/.test(text) && !Number.isSafeInteger(number) ? BigInt(text) : number;
+  return !Number.isSafeInteger(number) && /^-?\d+$/.test(text) ? BigInt(text) : number;
+}
+
+/**
+ * Passes the tokens of strict JSON to a visitor, until the structure is damaged or nested too deeply
+ * for the library, which is recursive. Returns the first fault.
+ */
+export function visitJson(text: string, visitor: JSONVisitor): JsonFault | undefined {
+  let fault: JsonFault | undefined;
+  let depth = 0;
+  const stop = (end: number, reason: string): never => {
+    fault ??= { end, reason };
+    throw STOP;
+  };
+  const opening =
+    (listener: JSONVisitor['onArrayBegin']): NonNullable<typeof listener> =>
+    (offset, ...others) => {
+      if (++depth > MAX_DEPTH) stop(offset, `more than ${MAX_DEPTH} levels`);
+      listener?.(offset, ...others);
+    };
+  const closing =
+    (listener: JSONVisitor['onArrayEnd']): NonNullable<typeof listener> =>
+    (...place) => {
+      depth--;
+      listener?.(...place);
+    };
+  const onError: JSONVisitor['onError'] = (code, offset, length) => {
+    const error = printParseErrorCode(code);
+    const reason = 'damaged JSON';
+    if (error === 'UnexpectedEndOfString') fault ??= { end: offset + length, reason };
+    else if (STRING_ERRORS.includes(error)) fault ??= { end: offset, reason };
+    else stop(offset, depth === 0 && offset < text.length ? 'text after the JSON value' : reason);
+  };
+  const bounded: JSONVisitor = {
+    ...visitor,
+    onObjectBegin: opening(visitor.onObjectBegin),
+    onArrayBegin: opening(visitor.onArrayBegin),
+    onObjectEnd: closing(visitor.onObjectEnd),
+    onArrayEnd: closing(visitor.onArrayEnd),
+    onError,
+  };
+  try {
+    visit(text, bounded, { disallowComments: true });
+  } catch (error) {
+    if (error !== STOP) throw error;
+  }
+  return fault;
 }

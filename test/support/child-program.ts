@@ -20,6 +20,8 @@ export async function buildChildProgram(source: string): Promise<ChildProgram> {
     bundle: true,
     platform: 'node',
     format: 'esm',
+    // The package's main file is UMD, whose calls of `require` a bundler cannot follow.
+    alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
     // Bundled packages of CommonJS require the modules of Node.js.
     banner: {
       js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url);",

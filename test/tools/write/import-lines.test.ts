@@ -29,6 +29,10 @@ it.each([
   ['a map with a word without quotes', MAP, 'green', 0],
   ['a map with single quotes', MAP, "'green'", 0],
   ['a map with a string that is not closed', MAP, '"green', 0],
+  ['a map with a comment', MAP, '"green" /* why */', 0],
+  ['a map with a last comma in a list', MAP, '[1,\n]', 0],
+  ['a map with very deep lists', MAP, '['.repeat(100_000) + ']'.repeat(100_000), 0],
+  ['a map with very deep lists that are not closed', MAP, '['.repeat(100_000), 0],
   ['a map with two commas', MAP, '"green",', 0],
   ['a map with a key without a value', MAP, 'null', 0],
   ['a map with a list as a value', MAP, '[1]', 0],
@@ -42,4 +46,10 @@ it.each([
 ])('the error for %s names its line', async (_name, file, mistake, distance) => {
   const line = file.slice(0, file.indexOf('"here"')).split('\n').length + distance;
   expect(await faultOf(file.replace('"here"', mistake))).toMatch(new RegExp(`^line ${line}: `));
+});
+
+it('refuses a record whose long lease id follows too many levels, and does not drop the lease', async () => {
+  const deep = '['.repeat(2000) + ']'.repeat(2000);
+  const record = `{"key":"/a","value":"b c","more":${deep},"lease":7587869753412345678}`;
+  expect(await faultOf(record)).toBe('line 1: it has more than 1000 levels');
 });

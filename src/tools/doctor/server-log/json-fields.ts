@@ -1,4 +1,8 @@
-/** Reads fields from a line of JSON that may be cut off, and single fields without parsing it. */
+/**
+ * Reads fields from a line of JSON that may be cut off, and single fields without parsing it. No
+ * parser fits: the middle of a long line is missing, and a search for one field takes a fifth of the
+ * CPU time of `JSON.parse`, and less than a tenth of that of `jsonc-parser`.
+ */
 
 import type { LogFields } from './record.js';
 

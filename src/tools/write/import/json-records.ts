@@ -1,8 +1,13 @@
-import { readJson } from '../../../base/json-value.js';
-import { isPlainObject, type PlainObject, type PlainValue } from '../../../base/plain-value.js';
+import { type JsonFault, readJson } from '../../../base/json-value.js';
+import {
+  isPlainObject,
+  type PlainObject,
+  type PlainValue,
+  plainObject,
+} from '../../../base/plain-value.js';
 import { shownText } from '../../../base/shown-key.js';
 import { MAX_RECORD_LENGTH, RecordError } from './field-values.js';
-import { faultOffset } from './json-fault.js';
+import { faultOffset, membersIn } from './json-members.js';
 import { isPlainMap } from './plain-map.js';
 import { RecordDecoder, type RecordWrite } from './record-decoder.js';
 
@@ -63,7 +68,9 @@ interface JsonText {
 
 /**
  * Cuts a stream of text into JSON objects that are small enough for `JSON.parse`. It only tracks
- * strings and braces, and leaves all other checks of the syntax to `JSON.parse`.
+ * strings and braces, and leaves all other checks of the syntax to `JSON.parse`. No
+ * library does this: `jsonc-parser` needs the whole text, and `@streamparser/json` takes three times
+ * the CPU time of both steps together.
  *
  * A response such as `{"header":{},"kvs":[{A},{B}],"count":2}` yields the items `{A}` and `{B}`,
  * and then `{"header":{},"kvs":[],"count":2}`.
@@ -239,11 +246,16 @@ function parsed(text: string): PlainValue {
     const cause = /,\s*\}$/.test(text.slice(-256)) ? ', with a comma before its last "}"' : '';
     throw new RecordError(`it is not a JSON object: damaged JSON${cause}`);
   }
-  return LONG_LEASE.test(text) ? (readJson(text)?.value ?? null) : record;
+  if (!LONG_LEASE.test(text)) return record;
+  const { value = null, fault } = readJson(text) ?? {};
+  refuseDeepNesting(fault);
+  return value;
 }
 
-/** Matches a string, with the colon that follows if it is a name, or else a number or a boolean. */
-const SCALAR = /"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?|(-?\d[\d.eE+-]*|true|false)/g;
+/** @param fault the fault of a text that `JSON.parse` has accepted, which can only be its depth */
+function refuseDeepNesting(fault: JsonFault | undefined): void {
+  if (fault !== undefined) throw new RecordError(`it has ${fault.reason}`);
+}
 
 /**
  * Turns values that are numbers or booleans into the text that was written, so that 1.10 and a
@@ -253,20 +265,15 @@ const SCALAR = /"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?|(-?\d[\d.eE+-]*|true|false)/g;
 function withTextValues(record: PlainObject, text: string): PlainObject {
   const isMap = isPlainMap(record);
   if (!isMap && !['number', 'bigint', 'boolean'].includes(typeof record.value)) return record;
+  const { members, fault } = membersIn(text);
+  refuseDeepNesting(fault);
+  if (!isMap) {
+    return { ...record, value: members.findLast(({ name }) => name === 'value')?.written ?? null };
+  }
   const names = new Set<string>();
-  let twice: string | undefined;
-  const quoted = text.replace(SCALAR, (whole, colon?: string, bare?: string) => {
-    if (bare !== undefined) return `"${bare}"`;
-    const name: string | undefined = colon && JSON.parse(whole.slice(0, -colon.length));
-    if (name !== undefined && names.size === names.add(name).size) twice ??= name;
-    return whole;
-  });
-  const written: PlainObject = JSON.parse(quoted);
-  if (!isMap) return { ...record, value: written.value ?? null };
-  const isFlat = Object.values(written).every(
-    (value) => value === null || typeof value === 'string',
-  );
-  if (isFlat && twice !== undefined)
-    throw new RecordError(`${shownText(twice)} occurs twice`, twice);
-  return written;
+  for (const { name } of members) {
+    if (names.has(name)) throw new RecordError(`${shownText(name)} occurs twice`, name);
+    names.add(name);
+  }
+  return plainObject(members.map(({ name, written }) => [name, written ?? record[name] ?? null]));
 }
