@@ -1,9 +1,10 @@
-import { isUtf8 } from 'node:buffer';
-import { startsWith } from './bytes.js';
+import { TextDecoder } from 'node:util';
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
+import { asBuffer } from './bytes.js';
 
-/**
- * Decodes text files in the forms in which editors and shells save them: UTF-8 with or without a
- * byte order mark, and UTF-16 in both byte orders. Other bytes are never replaced by U+FFFD.
+/*
+ * A text file is UTF-8, unless a byte order mark says that it is UTF-16. Node's decoder does the
+ * work; this file adds an error that names the line and the cause.
  */
 
 /** A file is not valid text. The message names the line and says what to do. */
@@ -11,37 +12,35 @@ export class TextError extends Error {
   override readonly name = 'TextError';
 }
 
-type Encoding = 'UTF-8' | 'UTF-16LE' | 'UTF-16BE' | 'UTF-32';
 type Chunks = AsyncIterable<Uint8Array | string>;
 
-/** The mark of UTF-32LE begins with that of UTF-16LE, so it comes first. */
-const MARKS: readonly (readonly [Encoding, Buffer])[] = [
-  ['UTF-8', Buffer.of(0xef, 0xbb, 0xbf)],
-  ['UTF-32', Buffer.of(0xff, 0xfe, 0, 0)],
-  ['UTF-32', Buffer.of(0, 0, 0xfe, 0xff)],
-  ['UTF-16LE', Buffer.of(0xff, 0xfe)],
-  ['UTF-16BE', Buffer.of(0xfe, 0xff)],
-];
 const NEWLINE = 0x0a;
-const NO_BYTES: Buffer = Buffer.alloc(0);
-/** With the flag `u`, this matches only surrogates that are not part of a pair. */
-const LONE_SURROGATE = /\p{Surrogate}/u;
+/** So many bytes at the start of a file decide how it is read. */
+const START_BYTES = 4;
 
 /**
  * Returns the text of a file, without a byte order mark and with each CRLF as a newline.
  * @throws TextError
  */
 export function decodeText(bytes: Uint8Array): string {
-  return validText(toUtf8(bytes), 1).replaceAll('\r\n', '\n');
+  refuseMisleadingStart(bytes);
+  return new StrictDecoder(bytes).decode(bytes).replaceAll('\r\n', '\n');
+}
+
+/** Decodes a file that may be damaged or cut off, such as a log. Invalid bytes become U+FFFD. */
+export function decodeLossily(bytes: Uint8Array): string {
+  return decoderFor(bytes, { fatal: false }).decode(bytes);
 }
 
 /**
- * Converts a file in UTF-16 to UTF-8, and removes a byte order mark. Any other file is returned
- * unchanged and unchecked: this is for files that may also be binary, such as certificates.
+ * Converts a file with a byte order mark to UTF-8 without one. Any other file is returned unchanged
+ * and unchecked: this is for files that may also be binary, such as certificates.
  * @throws TextError
  */
 export function toUtf8(bytes: Uint8Array): Buffer {
-  return new Transcoder().push(bytes, true);
+  refuseMisleadingStart(bytes);
+  if (getBOMEncoding(bytes) === null) return asBuffer(bytes);
+  return Buffer.from(new StrictDecoder(bytes).decode(bytes));
 }
 
 /**
@@ -50,115 +49,115 @@ export function toUtf8(bytes: Uint8Array): Buffer {
  * @throws TextError
  */
 export async function* decodeTextStream(chunks: Chunks): AsyncGenerator<string> {
-  let line = 1;
-  let rest = NO_BYTES;
-  for await (const chunk of utf8Stream(chunks)) {
-    const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
-    const whole = bytes.subarray(0, wholeCharacters(bytes));
-    rest = bytes.subarray(whole.length);
-    if (whole.length > 0) yield validText(whole, line);
-    line += countNewlines(whole);
+  let decoder: StrictDecoder | undefined;
+  for await (const chunk of withWholeStart(chunks)) {
+    decoder ??= new StrictDecoder(chunk);
+    const text = decoder.decode(chunk, { stream: true });
+    if (text !== '') yield text;
   }
-  if (rest.length > 0) yield validText(rest, line);
+  // This refuses a last character that is cut off.
+  decoder?.decode();
 }
 
 /**
- * Converts a stream in UTF-16 to UTF-8, and removes a byte order mark. Any other stream passes
- * unchanged and unchecked: this is for commands, whose arguments may be any bytes. A complete line
- * is never held back.
+ * Does to a stream what {@link toUtf8} does to a file. This is for commands, whose arguments may be
+ * any bytes, and with `isLossy` for logs. A complete line is never held back.
  * @throws TextError
  */
-export async function* utf8Stream(chunks: Chunks): AsyncGenerator<Buffer> {
-  const transcoder = new Transcoder();
-  for await (const chunk of chunks) {
-    const bytes = transcoder.push(typeof chunk === 'string' ? Buffer.from(chunk) : chunk);
+export async function* utf8Stream(
+  chunks: Chunks,
+  { isLossy = false } = {},
+): AsyncGenerator<Buffer> {
+  let decoder: StrictDecoder | TextDecoder | undefined;
+  let isFirst = true;
+  for await (const chunk of withWholeStart(chunks)) {
+    if (isFirst && getBOMEncoding(chunk) !== null) {
+      decoder = isLossy ? decoderFor(chunk, { fatal: false }) : new StrictDecoder(chunk);
+    }
+    isFirst = false;
+    const bytes = decoder ? Buffer.from(decoder.decode(chunk, { stream: true })) : chunk;
     if (bytes.length > 0) yield bytes;
   }
-  const last = transcoder.end();
-  if (last.length > 0) yield last;
+  // This refuses or drops a last character that is cut off.
+  decoder?.decode();
 }
 
-/** Finds the encoding from the first bytes, and converts UTF-16 to UTF-8. */
-class Transcoder {
-  #encoding: Encoding | undefined;
-  /** The start of a byte order mark, or of a character in UTF-16. */
-  #held = NO_BYTES;
+function decoderFor(start: Uint8Array, options: { readonly fatal: boolean }): TextDecoder {
+  return new TextDecoder(getBOMEncoding(start) ?? 'utf-8', options);
+}
+
+/** Passes the chunks on. The first has {@link START_BYTES}, a whole line, or all that there is. */
+async function* withWholeStart(chunks: Chunks): AsyncGenerator<Buffer> {
+  let start: Buffer | undefined = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    const bytes = typeof chunk === 'string' ? Buffer.from(chunk) : asBuffer(chunk);
+    if (start === undefined) {
+      yield bytes;
+      continue;
+    }
+    start = Buffer.concat([start, bytes]);
+    if (start.length < START_BYTES && !start.includes(NEWLINE)) continue;
+    refuseMisleadingStart(start);
+    yield start;
+    start = undefined;
+  }
+  if (start !== undefined) yield start;
+}
+
+/** Refuses the encodings that would pass for valid text with zeros between its characters. */
+function refuseMisleadingStart(bytes: Uint8Array): void {
+  const start = asBuffer(bytes).toString('latin1', 0, START_BYTES);
+  if (start === '\xff\xfe\0\0' || start === '\0\0\xfe\xff') {
+    throw invalid(1, 'UTF-32 is not supported');
+  }
+  if (/^(?:[\t-~]\0){2}|^(?:\0[\t-~]){2}/.test(start)) {
+    throw invalid(1, 'it looks like UTF-16 without a byte order mark');
+  }
+}
+
+/** A `TextDecoder` that refuses invalid bytes, and says in which line they are. */
+class StrictDecoder {
+  readonly #decoder: TextDecoder;
+  /** Node's error has no position. This decoder is a chunk behind, so it can repeat that in parts. */
+  readonly #follower: TextDecoder;
   #line = 1;
 
-  push(chunk: Uint8Array, isLast = false): Buffer {
-    let bytes =
-      this.#held.length === 0
-        ? Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
-        : Buffer.concat([this.#held, chunk]);
-    this.#held = NO_BYTES;
-    if (this.#encoding === undefined) {
-      if (
-        !isLast &&
-        MARKS.some(([, mark]) => mark.length > bytes.length && startsWith(mark, bytes))
-      ) {
-        this.#held = bytes;
-        return NO_BYTES;
-      }
-      const [encoding, mark] = MARKS.find(([, each]) => startsWith(bytes, each)) ?? [
-        unmarked(bytes),
-      ];
-      this.#encoding = encoding;
-      bytes = bytes.subarray(mark?.length ?? 0);
+  constructor(start: Uint8Array) {
+    this.#decoder = decoderFor(start, { fatal: true });
+    this.#follower = decoderFor(start, { fatal: true });
+  }
+
+  /** @throws TextError */
+  decode(bytes: Uint8Array = Buffer.alloc(0), { stream = false } = {}): string {
+    try {
+      const text = this.#decoder.decode(bytes, { stream });
+      if (stream) this.#follow(bytes);
+      return text;
+    } catch (error) {
+      if (!(error instanceof TypeError)) throw error;
+      const name = this.#decoder.encoding === 'utf-8' ? 'UTF-8' : 'UTF-16';
+      throw invalid(this.#faultyLine(bytes), `invalid ${name}`);
     }
-    if (this.#encoding === 'UTF-32') throw invalid(1, 'UTF-32 is not supported');
-    return this.#encoding === 'UTF-8' ? bytes : this.#fromUtf16(bytes, isLast);
   }
 
-  end(): Buffer {
-    return this.push(NO_BYTES, true);
+  #follow(bytes: Uint8Array): void {
+    const text = this.#follower.decode(bytes, { stream: true });
+    for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) this.#line++;
   }
 
-  #fromUtf16(bytes: Buffer, isLast: boolean): Buffer {
-    const units = Buffer.from(bytes.subarray(0, bytes.length & ~1));
-    if (this.#encoding === 'UTF-16BE') units.swap16();
-    const all = units.toString('utf16le');
-    const text = /[\ud800-\udbff]/.test(all.slice(-1)) ? all.slice(0, -1) : all;
-    this.#held = bytes.subarray(2 * text.length);
-    const fault = text.search(LONE_SURROGATE);
-    const utf8 = Buffer.from(fault < 0 ? text : text.slice(0, fault));
-    this.#line += countNewlines(utf8);
-    if (fault >= 0 || (isLast && this.#held.length > 0))
-      throw invalid(this.#line, 'invalid UTF-16');
-    return utf8;
+  #faultyLine(bytes: Uint8Array): number {
+    try {
+      for (let start = 0, end = 1; end <= bytes.length; end++) {
+        // A newline ends with a zero byte in little-endian UTF-16.
+        if (bytes[end - 1] !== NEWLINE && bytes[end - 1] !== 0) continue;
+        this.#follow(bytes.subarray(start, end));
+        start = end;
+      }
+    } catch {
+      // The follower has reached the fault.
+    }
+    return this.#line;
   }
-}
-
-/** Recognizes UTF-16 without a mark by the zero bytes of its first two characters. */
-function unmarked(bytes: Buffer): Encoding {
-  const zeros = [...bytes.subarray(0, 4)].map((byte) => (byte === 0 ? '0' : 'x')).join('');
-  if (zeros === 'x0x0') return 'UTF-16LE';
-  return zeros === '0x0x' ? 'UTF-16BE' : 'UTF-8';
-}
-
-/** Returns the length of the bytes without a last character that the next chunk may continue. */
-function wholeCharacters(bytes: Buffer): number {
-  for (let back = 1; back <= Math.min(3, bytes.length); back++) {
-    const byte = bytes[bytes.length - back] ?? 0;
-    if (byte < 0x80) break;
-    if (byte >= 0xc0) return bytes.length - back;
-  }
-  return bytes.length;
-}
-
-function validText(bytes: Buffer, firstLine: number): string {
-  if (isUtf8(bytes)) return bytes.toString();
-  let line = firstLine;
-  for (let start = 0; ; line++) {
-    const end = bytes.indexOf(NEWLINE, start);
-    if (end < 0 || !isUtf8(bytes.subarray(start, end))) throw invalid(line, 'invalid UTF-8');
-    start = end + 1;
-  }
-}
-
-function countNewlines(bytes: Buffer): number {
-  let count = 0;
-  for (let at = bytes.indexOf(NEWLINE); at >= 0; at = bytes.indexOf(NEWLINE, at + 1)) count++;
-  return count;
 }
 
 function invalid(line: number, reason: string): TextError {

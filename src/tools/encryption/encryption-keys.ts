@@ -253,7 +253,7 @@ async function readPassphrase(
   const rawPassphrase = content.toString().replace(/\r?\n$/, '');
   let passphrase = rawPassphrase;
   try {
-    passphrase = decodeText(content).replace(/\r?\n$/, '');
+    passphrase = decodeText(withByteOrderMark(content)).replace(/\r?\n$/, '');
   } catch (error) {
     // A file of random bytes is no text. It is used in its raw form.
     if (!(error instanceof TextError)) throw error;
@@ -261,6 +261,16 @@ async function readPassphrase(
   if (passphrase === '') throw new BackupKeyError(`there is no passphrase in ${path}`);
   if (passphrase === rawPassphrase) return { passphrase: new Secret(passphrase) };
   return { passphrase: new Secret(passphrase), rawPassphrase: new Secret(rawPassphrase) };
+}
+
+/**
+ * Release 0.2.0 took a passphrase file for UTF-16 if every other one of its first four bytes was
+ * zero. The backups that it has encrypted need the same passphrase.
+ */
+function withByteOrderMark(content: Buffer): Buffer {
+  const zeros = [...content.subarray(0, 4)].map((byte) => (byte === 0 ? '0' : 'x')).join('');
+  if (zeros === 'x0x0') return Buffer.concat([Buffer.of(0xff, 0xfe), content]);
+  return zeros === '0x0x' ? Buffer.concat([Buffer.of(0xfe, 0xff), content]) : content;
 }
 
 async function readText(fs: Fs, path: string): Promise<string> {

@@ -1,6 +1,6 @@
 import { LineCounter } from 'yaml';
 import { parseYaml, plainContent } from '../../base/bounded-yaml.js';
-import { toUtf8 } from '../../base/decode-text.js';
+import { decodeText } from '../../base/decode-text.js';
 import { errorMessage } from '../../base/errors.js';
 import type { PlainValue } from '../../base/plain-value.js';
 import { ToolError } from '../../base/tool-error.js';
@@ -11,18 +11,17 @@ export const MAX_CONFIG_BYTES = 1024 * 1024;
  * Parses a pod's manifest or a configuration: the first document of a YAML or JSON file. Every
  * scalar is read as a string, so that a key named 0001 keeps its spelling. Errors quote nothing from
  * the file, because it may hold secrets.
- * @throws ToolError, TextError
+ * @throws ToolError
  */
 export function parseConfig(path: string, bytes: Buffer): PlainValue {
   const invalid = (reason: string) => new ToolError('failed', `${path}: ${reason}`);
   if (bytes.length > MAX_CONFIG_BYTES) throw invalid('a configuration must not exceed 1 MiB');
   const lineCounter = new LineCounter();
   const options = { lineCounter, schema: 'failsafe', merge: true };
-  // A carriage return alone ends a line for Go's YAML, but not for the library.
-  const text = toUtf8(bytes).toString().replace(/\r\n?/g, '\n');
-  const document = parseYaml(text, { ...options, logLevel: 'silent' });
   try {
-    return plainContent(document, lineCounter);
+    // A carriage return alone ends a line for Go's YAML, but not for the library.
+    const text = decodeText(bytes).replaceAll('\r', '\n');
+    return plainContent(parseYaml(text, { ...options, logLevel: 'silent' }), lineCounter);
   } catch (error) {
     throw invalid(errorMessage(error));
   }

@@ -1,5 +1,4 @@
 import { basename, dirname } from 'node:path';
-import { TextError } from '../../base/decode-text.js';
 import type { PlainValue } from '../../base/plain-value.js';
 import type { FileTree, TreeEntry } from '../../base/platform/files/file-tree.js';
 import { ToolError } from '../../base/tool-error.js';
@@ -32,14 +31,9 @@ export function copiedNode(tree: FileTree): NodeFiles {
 export function configIn(tree: FileTree, path: string): PlainValue {
   const entry = tree.find(path);
   if (entry?.kind !== 'file') throw new ToolError('failed', `${path} is not included`);
-  try {
-    const config = parsed.get(entry) ?? parseConfig(path, entry.content);
-    parsed.set(entry, config);
-    return config;
-  } catch (cause) {
-    if (!(cause instanceof TextError)) throw cause;
-    throw new ToolError('failed', `${path}: ${cause.message}`, { cause });
-  }
+  const config = parsed.get(entry) ?? parseConfig(path, entry.content);
+  parsed.set(entry, config);
+  return config;
 }
 
 /** Whether a kubelet may start a pod as soon as this entry exists. */

@@ -146,6 +146,16 @@ describe('key files', () => {
     expect(await encryptionKeys(fs, NO_SETTINGS)).toBeUndefined();
   });
 
+  it('give the passphrase that release 0.2.0 read from UTF-16 without a byte order mark', async () => {
+    const fs = new MemoryFs();
+    const littleEndian = Buffer.from('grün\r\n', 'utf16le');
+    for (const content of [littleEndian, Buffer.from(littleEndian).swap16()]) {
+      await putFile(fs, '/passphrase', content);
+      const settings = { identityFile: '', passphraseFile: '/passphrase', passphrase: undefined };
+      expect((await decryptionKeys(fs, settings)).passphrase?.reveal()).toBe('grün');
+    }
+  });
+
   it('are refused with an error that reveals no secret', async () => {
     const fs = new MemoryFs();
     await putFile(fs, '/empty', Buffer.from('\n'));

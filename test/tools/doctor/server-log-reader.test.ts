@@ -100,6 +100,9 @@ describe('several logs', () => {
     ['overlapping', { late: lines('aa', 7, 20), early: lines('aa', 0, 13) }],
     ['repeated', { a: lines('aa', 0, 11) + lines('aa', 0, 20) }],
     ['UTF-16', { a: Buffer.from(`\ufeff${lines('aa', 0, 20)}`, 'utf16le') }],
+    ['big-endian UTF-16', { a: Buffer.from(`\ufeff${lines('aa', 0, 20)}`, 'utf16le').swap16() }],
+    ['damaged UTF-16', { a: Buffer.from(`\ufeff\udc00\n${lines('aa', 0, 20)}`, 'utf16le') }],
+    ['damaged UTF-8', { a: Buffer.from(`\xfc\n${lines('aa', 0, 20)}`, 'latin1') }],
   ])('give each line once and in order, from %s files', async (_, files) => {
     expect(await read(files)).toEqual({ members: [whole('aa')], omissions: [] });
   });
@@ -117,6 +120,11 @@ describe('several logs', () => {
     ],
   ])('keep members apart in %s', async (_, files) => {
     expect((await read(files)).members).toEqual([whole('aa'), whole('bb')]);
+  });
+
+  it('say that a file in UTF-16 lacks its byte order mark', async () => {
+    const { omissions } = await read({ a: Buffer.from(lines('aa', 0, 20), 'utf16le') });
+    expect(omissions).toEqual([expect.stringContaining('UTF-16 without a byte order mark')]);
   });
 
   it('say that a gzip file is cut off', async () => {

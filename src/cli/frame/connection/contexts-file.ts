@@ -11,7 +11,7 @@ import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Document, isMap } from 'yaml';
 import { parseYaml } from '../../../base/bounded-yaml.js';
-import { decodeText, TextError } from '../../../base/decode-text.js';
+import { decodeText } from '../../../base/decode-text.js';
 import { isPlainList, isPlainObject, type PlainValue } from '../../../base/plain-value.js';
 import { isErrno } from '../../../base/platform/errno.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
@@ -111,9 +111,7 @@ export class ContextsFile {
   async all(): Promise<Map<string, Context>> {
     const found = await this.#status();
     if (found === undefined) return new Map();
-    const file = await readConfigFile(this.path).catch((error: unknown) => {
-      throw error instanceof TextError ? this.#invalid(error.message) : error;
-    });
+    const file = await readConfigFile(this.path);
     const { contexts = '', ...others } = this.#mapping(file, 'the file');
     const [other] = Object.keys(others);
     if (other !== undefined) throw this.#invalid(`it must begin with "contexts:", not "${other}"`);

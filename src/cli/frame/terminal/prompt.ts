@@ -1,5 +1,6 @@
 /** Asks the user for a password, or for a confirmation. */
 
+import { isUtf8 } from 'node:buffer';
 import type { Readable } from 'node:stream';
 import { ReadStream } from 'node:tty';
 import { toUtf8 } from '../../../base/decode-text.js';
@@ -22,7 +23,7 @@ const DELETE = 0x7f;
 /**
  * Prints a prompt to stdout and reads a line from stdin without echo. Surrounding spaces are
  * removed. The end of the input ends the line too.
- * @throws Error if reading fails or the line is longer than 1 MiB
+ * @throws Error if reading fails, or the line is longer than 1 MiB or not UTF-8
  */
 export async function askSecret(terminal: Terminal, prompt: string): Promise<SecretText> {
   const stdin = terminal.keyboard ?? terminal.stdin;
@@ -60,7 +61,7 @@ async function readUntil(
   let bytes: Buffer = Buffer.alloc(0);
   for (;;) {
     const chunk = await nextChunk(stdin, signal);
-    if (chunk === undefined) return bytes.toString();
+    if (chunk === undefined) return textOf(bytes);
     // Stdin may be a file in UTF-16, as Windows writes them. Only the first chunk is converted,
     // because a file with passwords is small enough to arrive in one.
     bytes = bytes.length === 0 ? toUtf8(chunk) : Buffer.concat([bytes, chunk]);
@@ -70,8 +71,14 @@ async function readUntil(
       continue;
     }
     if (found.rest.length > 0) stdin.unshift(found.rest);
-    return found.line.toString();
+    return textOf(found.line);
   }
+}
+
+/** With replacement characters, a password would not be the one that was given. */
+function textOf(line: Buffer): string {
+  if (!isUtf8(line)) throw new Error('the input is not UTF-8');
+  return line.toString();
 }
 
 /** Returns the next chunk of a stream, or undefined at its end. */

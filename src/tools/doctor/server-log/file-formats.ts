@@ -3,11 +3,12 @@
 import { pipeline } from 'node:stream/promises';
 import { asBuffer } from '../../../base/bytes.js';
 import { startingWith } from '../../../base/chunks.js';
+import { decodeLossily, utf8Stream } from '../../../base/decode-text.js';
 import { parseJson } from '../../../base/plain-value.js';
 import type { Chunks } from '../../archives/layers.js';
 import { isTextField, ZAP_START } from './envelopes.js';
 import type { LineParser } from './line-parser.js';
-import { encodingOf, LineSplitter, MAX_LINE_CHARACTERS } from './lines.js';
+import { LineSplitter, MAX_LINE_CHARACTERS } from './lines.js';
 
 /** A document is parsed as a whole. Log stores put at most about 10,000 entries into one. */
 const MAX_DOCUMENT_BYTES = 24 * 1024 * 1024;
@@ -17,10 +18,11 @@ const MAX_ROW_BYTES = 4 * 1024 * 1024;
 const DELIMITERS = [',', ';', '\t'];
 
 /**
- * @param start the first bytes of `chunks`
- * @throws CsvError, and the errors of `chunks`. The parser has then got what came before.
+ * @param start the first bytes of `file`
+ * @throws CsvError, TextError, and the errors of `file`. The parser has then got what came before.
  */
-export async function parseFile(start: Buffer, chunks: Chunks, parser: LineParser): Promise<void> {
+export async function parseFile(start: Buffer, file: Chunks, parser: LineParser): Promise<void> {
+  const chunks = utf8Stream(file, { isLossy: true });
   const head = textOf(start.subarray(0, MAX_LINE_CHARACTERS));
   const [firstLine = ''] = head.split(/[\r\n]/, 1);
   const delimiter = DELIMITERS.find((each) => isHeader(firstLine.split(each)));
@@ -34,8 +36,7 @@ export async function parseFile(start: Buffer, chunks: Chunks, parser: LineParse
 }
 
 export function textOf(bytes: Buffer): string {
-  // This also removes a byte order mark.
-  return bytes.toString(encodingOf(bytes)).trimStart();
+  return decodeLossily(bytes).trimStart();
 }
 
 function isHeader(cells: readonly string[]): boolean {
@@ -85,7 +86,6 @@ async function parseTable(chunks: Chunks, delimiter: string, parser: LineParser)
   const { parse } = await import('csv-parse');
   const table = parse({
     delimiter,
-    bom: true,
     columns: true,
     relax_quotes: true,
     relax_column_count_less: true,

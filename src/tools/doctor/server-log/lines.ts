@@ -1,4 +1,4 @@
-/** Turns the bytes of a log into lines: decodes the text, and bounds a line. */
+/** Turns a log in UTF-8 into lines of a bounded length. */
 
 import { StringDecoder } from 'node:string_decoder';
 
@@ -12,7 +12,7 @@ const ZEROS = Buffer.alloc(DECODED_BYTES);
 
 export class LineSplitter {
   readonly #emit: (line: string) => void;
-  #decoder: StringDecoder | undefined;
+  readonly #decoder = new StringDecoder();
   #rest = '';
 
   constructor(emit: (line: string) => void) {
@@ -20,7 +20,6 @@ export class LineSplitter {
   }
 
   add(bytes: Buffer): void {
-    this.#decoder ??= new StringDecoder(encodingOf(bytes));
     for (let start = 0; start < bytes.length; start += DECODED_BYTES) {
       const block = bytes.subarray(start, start + DECODED_BYTES);
       this.#addText(block.equals(ZEROS) ? '\n' : this.#decoder.write(block));
@@ -39,13 +38,6 @@ export class LineSplitter {
     this.#rest = lines.pop() ?? '';
     for (const line of lines) if (line !== '') this.#emit(line);
   }
-}
-
-/** PowerShell writes redirected output in UTF-16. */
-export function encodingOf(bytes: Buffer): 'utf16le' | 'utf8' {
-  const hasByteOrderMark = bytes[0] === 0xff && bytes[1] === 0xfe;
-  const hasZeros = bytes[0] !== 0 && bytes[1] === 0 && bytes[2] !== 0 && bytes[3] === 0;
-  return hasByteOrderMark || hasZeros ? 'utf16le' : 'utf8';
 }
 
 export function bounded(line: string): string {

@@ -38,6 +38,11 @@ describe('a prompt', () => {
     expect(revealText(await askSecret(terminal, ''))).toBe('two');
   });
 
+  it.each(['gr\xfcn\n', 'gr\xfcn'])('refuses the password %j in Latin-1', async (line) => {
+    const { terminal } = terminalWith(Readable.from([Buffer.from(line, 'latin1')]));
+    await expect(askSecret(terminal, '')).rejects.toThrow('the input is not UTF-8');
+  });
+
   it('waits for a line that arrives in parts', async () => {
     const stdin = new PassThrough();
     const line = readLine(stdin);
