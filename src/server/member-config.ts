@@ -1,3 +1,4 @@
+import { MINUTE } from '../base/period.js';
 import { memoryLimit } from '../base/platform/process/memory-limit.js';
 import { queueLimits } from '../base/queue-limits.js';
 import type { InitialCluster } from '../member/bootstrap/new-member.js';
@@ -6,7 +7,7 @@ import { ROW_CACHE_BYTES } from '../storage/mvcc/row-cache.js';
 import type { ServerConfig } from './config/server-config.js';
 
 /** Interval between Raft log entries that record the remaining time of a lease, ms. */
-const LEASE_CHECKPOINT_MILLIS = 5 * 60 * 1000;
+const LEASE_CHECKPOINT_MILLIS = 5 * MINUTE;
 
 /** The log entries that are kept for members that lag behind may use this share of the memory. */
 const CATCH_UP_LOG_SHARE = 1 / 8;

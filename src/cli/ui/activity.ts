@@ -1,4 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
+import { DAY, SECOND } from '../../base/period.js';
 import { prefixOf } from '../../tools/files/keys/disk-usage.js';
 import { restoreText } from '../../tools/read/restore-text.js';
 import { restoresIn } from '../../tools/sources/restores.js';
@@ -24,7 +25,7 @@ const MAX_LANES = 8;
 const OFFERED = { namespaces: 500, changes: 20_000 };
 /** The possible widths of a column, in seconds. Wider columns are multiples of a day. */
 const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200];
-const DAY_SECONDS = 86_400;
+const DAY_SECONDS = DAY / SECOND;
 
 /**
  * Counts the writes and deletions of a span, by prefix and by time or revision. Like the list below

@@ -1,5 +1,6 @@
 import type { KeyText } from '../../base/bytes.js';
 import { errorMessage } from '../../base/errors.js';
+import { MINUTE } from '../../base/period.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { type DiskUsage, diskUsage, prefixOf } from '../../tools/files/keys/disk-usage.js';
@@ -21,7 +22,7 @@ const MEASURED_DEPTH = 8;
 /**
  * The measurement of a cluster is kept for this long, because each one fetches a whole snapshot.
  */
-const SNAPSHOT_MILLIS = 5 * 60_000;
+const SNAPSHOT_MILLIS = 5 * MINUTE;
 
 const sizeOf = ({ live, history = 0 }: Usage): number => live + history;
 

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { valueFlag } from '../../base/flags/declaration.js';
+import { HOUR } from '../../base/period.js';
 import { badArguments } from '../../cli/exit.js';
 import { noArguments } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -21,7 +22,7 @@ const FLAGS = {
 };
 
 const MIN_INTERVAL_MILLIS = 100;
-const MAX_INTERVAL_MILLIS = 3_600_000;
+const MAX_INTERVAL_MILLIS = HOUR;
 
 /**
  * `endpoint clients`, which only etcdkit has: lists the clients that are connected to each member,

@@ -1,4 +1,5 @@
 import { doublingMillis } from '../../base/backoff.js';
+import { MINUTE } from '../../base/period.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 
@@ -12,7 +13,7 @@ export const LONGEST_DELAY_MILLIS = 1000;
  */
 const LONGEST_WAIT_MILLIS = 5000;
 /** A source is forgotten this long after its last failure, in ms. */
-export const FORGET_MILLIS = 10 * 60 * 1000;
+export const FORGET_MILLIS = 10 * MINUTE;
 /**
  * Maximum number of sources (address and user name) whose failures are remembered. The oldest
  * source is dropped first.

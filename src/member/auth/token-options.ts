@@ -1,6 +1,7 @@
 import { errorMessage } from '../../base/errors.js';
 import { parseGoDuration } from '../../base/go-format.js';
 import { type Logger, silentLogger } from '../../base/logger.js';
+import { MINUTE } from '../../base/period.js';
 import type { Random } from '../../base/platform/random/random.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { JWT_ALGORITHMS } from './jwt-algorithms.js';
@@ -10,7 +11,7 @@ import { SimpleTokens } from './simple-tokens.js';
 import type { TokenProvider } from './token-provider.js';
 
 /** Default lifetime of a JWT, in ms. */
-const DEFAULT_JWT_TTL_MILLIS = 5 * 60 * 1000;
+const DEFAULT_JWT_TTL_MILLIS = 5 * MINUTE;
 const NANOS_PER_MILLI = 1_000_000;
 const JWT_OPTIONS: ReadonlySet<string> = new Set(['sign-method', 'pub-key', 'priv-key', 'ttl']);
 const NO_KEY = Buffer.alloc(0);

@@ -1,5 +1,6 @@
 import { formatGoMillis } from '../../base/go-format.js';
 import type { LogFields } from '../../base/logger.js';
+import { HOUR, MINUTE } from '../../base/period.js';
 
 /**
  * Decides which revision may be compacted, using one of etcd's two modes (etcd:
@@ -22,7 +23,7 @@ export interface Retention {
   succeeded(revision: number, now: number): void;
 }
 
-const REVISION_TICK_MILLIS = 5 * 60 * 1000;
+const REVISION_TICK_MILLIS = 5 * MINUTE;
 
 /** Keeps a fixed number of revisions. Checks every five minutes. */
 export class RevisionRetention implements Retention {
@@ -51,7 +52,7 @@ export class RevisionRetention implements Retention {
 }
 
 /** Maximum interval between compactions, in ms. It applies if the retention period is longer. */
-const MAX_INTERVAL_MILLIS = 60 * 60 * 1000;
+const MAX_INTERVAL_MILLIS = HOUR;
 /** Number of times the revision is sampled per compaction interval. */
 const TICKS_PER_INTERVAL = 10;
 

@@ -1,4 +1,5 @@
 import { Deferred } from '../../base/deferred.js';
+import { DAY } from '../../base/period.js';
 import type { Clock, Timer } from '../../base/platform/time/clock.js';
 import { queueLimits } from '../../base/queue-limits.js';
 import { EXACT_MILLIS } from '../../base/time-span.js';
@@ -301,7 +302,7 @@ export class RequestIdGenerator {
 }
 
 /** Maximum amount by which a member's clock is assumed to have been ahead. */
-const MAX_CLOCK_ERROR_MILLIS = 24 * 60 * 60 * 1000;
+const MAX_CLOCK_ERROR_MILLIS = DAY;
 
 /**
  * Returns the time in the id of a request, or undefined if the request has no id. The id contains

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
+import { DAY } from '../../base/period.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { readBytes } from '../../base/platform/files/whole-file.js';
-
 import { LmdbFile } from '../../storage/backend/lmdb-file.js';
 import { LmdbFileError, LOCK_SUFFIX } from '../../storage/backend/lmdb-page.js';
 
@@ -14,7 +14,7 @@ export const REPAIRS = 'repairs';
 const UNFINISHED = 'unfinished\n';
 /** A disk that needs more repairs than this within a day is failing. */
 export const MAX_REPAIRS = 3;
-export const REPAIR_PERIOD_MILLIS = 24 * 60 * 60 * 1000;
+export const REPAIR_PERIOD_MILLIS = DAY;
 /** The times of {@link MAX_REPAIRS} repairs are much shorter. */
 const MAX_REPAIRS_BYTES = 4096;
 /** Maximum number of faults that a message lists. */

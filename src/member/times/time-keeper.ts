@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Logger } from '../../base/logger.js';
+import { MINUTE } from '../../base/period.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import type { Timer } from '../../base/platform/time/clock.js';
 import { EtcdError } from '../../protocol/proto/errors.js';
@@ -13,7 +14,7 @@ import { TimesFile } from './times-file.js';
 /** Interval at which a member makes sure that it is up to date, if it has to, in ms. */
 const CONFIRM_MILLIS = 500;
 /** It goes on with that for this long after a request whose id had no usable time, in ms. */
-const CONFIRMING_MILLIS = 10 * 60_000;
+const CONFIRMING_MILLIS = 10 * MINUTE;
 /** Time until the peers are asked, and until those without an answer are asked again, in ms. */
 const ASK_MILLIS = 500;
 const ASK_AGAIN_MILLIS = 10_000;

@@ -1,5 +1,6 @@
 import type { Http2Server, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import type { Server } from '@grpc/grpc-js';
+import { HOUR, MINUTE, SECOND } from '../../base/period.js';
 
 /**
  * Access to three internals of `@grpc/grpc-js` that have no public API. The package is pinned to an
@@ -72,9 +73,9 @@ function moved(property: string): Error {
 const MAX_TIMER_MILLIS = 2 ** 31 - 1;
 
 const LONG_UNITS: ReadonlyMap<string, number> = new Map([
-  ['H', 3_600_000],
-  ['M', 60_000],
-  ['S', 1000],
+  ['H', HOUR],
+  ['M', MINUTE],
+  ['S', SECOND],
 ]);
 
 /**

@@ -1,8 +1,10 @@
+import { HOUR } from '../../base/period.js';
+
 /** Number of tolerated strikes (pings that came too soon). One more closes the connection. */
 const MAX_PING_STRIKES = 2;
 
 /** Minimum interval between pings on a connection without open calls: two hours. */
-const IDLE_PING_GAP_MILLIS = 2 * 3600 * 1000;
+const IDLE_PING_GAP_MILLIS = 2 * HOUR;
 
 /**
  * Counts the keep-alive pings that a client sends too soon after the previous one, by the rules of

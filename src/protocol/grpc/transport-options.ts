@@ -1,4 +1,5 @@
 import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
+import { HOUR, MINUTE } from '../../base/period.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { Clients } from './clients/clients.js';
 import type { RpcCheck, RpcObserver } from './rpc-observer.js';
@@ -53,8 +54,8 @@ export const DEFAULT_MAX_SEND_BYTES: number = 2 ** 31 - 1;
 export const DEFAULT_MAX_STREAMS: number = 2 ** 32 - 1;
 export const DEFAULT_KEEP_ALIVE: KeepAliveOptions = {
   minTimeMillis: 5000,
-  intervalMillis: 2 * 3600 * 1000,
+  intervalMillis: 2 * HOUR,
   timeoutMillis: 20_000,
 };
 /** Minimum interval between a client's pings if `minTimeMillis` is 0. */
-export const LIBRARY_MIN_PING_GAP_MILLIS: number = 5 * 60 * 1000;
+export const LIBRARY_MIN_PING_GAP_MILLIS: number = 5 * MINUTE;

@@ -1,6 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
-
-const MILLIS_PER_DAY = 24 * 3600 * 1000;
+import { DAY } from '../../base/period.js';
 
 /** The main properties of a certificate, for display. */
 export interface CertificateFacts {
@@ -37,7 +36,7 @@ export function certificateFacts(
     alternativeNames: alternativeNames(certificate.subjectAltName ?? ''),
     notBefore: new Date(certificate.validFrom).toISOString(),
     notAfter: new Date(notAfterMillis(certificate)).toISOString(),
-    daysLeft: Math.floor((notAfterMillis(certificate) - nowMillis) / MILLIS_PER_DAY),
+    daysLeft: Math.floor((notAfterMillis(certificate) - nowMillis) / DAY),
     key: keyText(certificate),
     serial: certificate.serialNumber.toLowerCase(),
     isAuthority: certificate.ca,

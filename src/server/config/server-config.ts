@@ -2,6 +2,7 @@ import { errorMessage } from '../../base/errors.js';
 import { splitLogin } from '../../base/flags/secret-flags.js';
 import { formatGoDuration, parseGoDuration, quoteGo } from '../../base/go-format.js';
 import type { LogLevel } from '../../base/logger.js';
+import { MINUTE } from '../../base/period.js';
 import type { ClusterDiscovery } from '../../member/bootstrap/cluster-discovery.js';
 import type { OpenMemberSettings } from '../../member/bootstrap/open-member-options.js';
 import type { PurgeSettings } from '../../member/file-purger.js';
@@ -342,7 +343,7 @@ function background(settings: Settings, note: Note) {
 }
 
 function watchProgress(settings: Settings, note: Note): number {
-  const given = settings.get('watch-progress-notify-interval') || 10 * 60 * 1000;
+  const given = settings.get('watch-progress-notify-interval') || 10 * MINUTE;
   if (given >= MIN_WATCH_PROGRESS_MILLIS) return given;
   note('warn', 'adjusting watch progress notify interval to minimum period', {
     'min-watch-progress-notify-interval': formatGoDuration(MIN_WATCH_PROGRESS_MILLIS * 1e6),

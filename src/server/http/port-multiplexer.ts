@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import type { Logger } from '../../base/logger.js';
+import { MINUTE } from '../../base/period.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { setImmediate } from '../../base/platform/time/real-timers.js';
 import type { RpcTransport } from '../../protocol/grpc/transport.js';
@@ -26,7 +27,7 @@ const TLS_HANDSHAKE = 0x16;
 /**
  * Time limit for a client to send the first bytes of a connection, and the headers of a request.
  */
-const HEADER_TIMEOUT_MILLIS = 5 * 60 * 1000;
+const HEADER_TIMEOUT_MILLIS = 5 * MINUTE;
 
 /**
  * Maximum number of connections that wait for {@link PortMultiplexer.start}, or to be admitted;

@@ -1,5 +1,6 @@
 import { isError } from '../../base/errors.js';
 import type { LogFields, LogLevel } from '../../base/logger.js';
+import { MINUTE } from '../../base/period.js';
 import { safeJsonString } from '../../base/plain-value.js';
 import { BASIC_COLOURS, NO_COLOURS } from '../../base/platform/colours.js';
 
@@ -90,7 +91,7 @@ function timestamp(timeMillis: number): string {
 /** Formats local time as `2006-01-02T15:04:05.000`. */
 function localTime(timeMillis: number): string {
   const offsetMinutes = -new Date(timeMillis).getTimezoneOffset();
-  return new Date(timeMillis + offsetMinutes * 60_000).toISOString().slice(0, 23);
+  return new Date(timeMillis + offsetMinutes * MINUTE).toISOString().slice(0, 23);
 }
 
 function zone(offsetMinutes: number): string {

@@ -2,12 +2,12 @@ import { join, parse } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { Logger } from '../../base/logger.js';
+import { DAY, MINUTE } from '../../base/period.js';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { LogRotation } from '../config/log-rotation.js';
 
 const BYTES_PER_MEGABYTE = 1024 * 1024;
-const MILLIS_PER_DAY = 24 * 3600 * 1000;
 /** Number of bytes that are read and compressed at a time. */
 const COMPRESS_CHUNK_BYTES = 1024 * 1024;
 const NEW_LINE = 0x0a;
@@ -144,7 +144,7 @@ export class RotatingFile {
   async #tidy(rotation: LogRotation): Promise<void> {
     const { fs, path, clock } = this.#options;
     const { directory, stem, extension } = splitPath(path);
-    const oldest = clock.wallMillis() - rotation.maxAgeDays * MILLIS_PER_DAY;
+    const oldest = clock.wallMillis() - rotation.maxAgeDays * DAY;
     const backups = (await fs.readDirectory(directory))
       .map((name) => ({ name, time: backupTime(name, stem, extension, rotation.localTime) }))
       .filter((backup) => backup.time !== undefined)
@@ -188,7 +188,7 @@ function splitPath(path: string): PathParts {
 /** Returns the name for a rotated file: `name-2006-01-02T15-04-05.000.ext`. */
 function backupPath(path: string, timeMillis: number, localTime: boolean): string {
   const { directory, stem, extension } = splitPath(path);
-  const shift = localTime ? new Date(timeMillis).getTimezoneOffset() * 60_000 : 0;
+  const shift = localTime ? new Date(timeMillis).getTimezoneOffset() * MINUTE : 0;
   const time = new Date(timeMillis - shift).toISOString().slice(0, 23).replaceAll(':', '-');
   return join(directory, `${stem}-${time}${extension}`);
 }

@@ -1,8 +1,9 @@
 import type { Logger } from '../../base/logger.js';
+import { MINUTE } from '../../base/period.js';
 import type { Clock, Timer } from '../../base/platform/time/clock.js';
 
 /** Interval at which the open descriptors are counted, ms; as in etcd. */
-const LOOK_MILLIS = 10 * 60 * 1000;
+const LOOK_MILLIS = 10 * MINUTE;
 /** A warning is logged if at least this share of the limit is used. */
 const WARNING_SHARE = 0.8;
 

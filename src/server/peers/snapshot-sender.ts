@@ -1,6 +1,7 @@
 import type { ClientRequest } from 'node:http';
 import { isError } from '../../base/errors.js';
 import { humanizeBytes } from '../../base/go-format.js';
+import { MINUTE } from '../../base/period.js';
 import { formatId } from '../../member/membership/member.js';
 import type { SnapshotDatabase } from '../../member/ports/peer-transport.js';
 import { SNAPSHOT_PATHS } from '../../protocol/net/peer-paths.js';
@@ -16,7 +17,7 @@ import type { UrlPicker } from './url-picker.js';
 /** Maximum number of concurrent snapshots to one peer. Raft never needs more than one. */
 const MAX_OPEN_SNAPSHOTS = 2;
 /** How long to wait if a peer accepts no data, or does not respond after receiving all data. */
-const STALL_TIMEOUT_MILLIS = 5 * 60 * 1000;
+const STALL_TIMEOUT_MILLIS = 5 * MINUTE;
 /** Blocks are queued up to this many bytes, so that one system call sends many of them. */
 const MAX_QUEUED_BYTES = 512 * 1024;
 const LENGTH_BYTES = 8;

@@ -1,3 +1,4 @@
+import { MINUTE } from '../../base/period.js';
 import { backupName, backupOf } from '../stores/file-names.js';
 import type { StoredFile } from '../stores/store.js';
 import type { Manifest } from './manifest.js';
@@ -10,7 +11,7 @@ import type { Manifest } from './manifest.js';
  */
 
 /** A time that is further ahead than this comes from a wrong clock. */
-const CLOCK_TOLERANCE_MILLIS = 5 * 60 * 1000;
+const CLOCK_TOLERANCE_MILLIS = 5 * MINUTE;
 /** The most names that {@link Manifest.made_after} lists. */
 const MAX_LATER_NAMES = 1000;
 

@@ -1,13 +1,14 @@
 /** Says which members and which period the server logs cover. */
 
 import { listText } from '../../base/list-text.js';
+import { HOUR } from '../../base/period.js';
 import type { Facts } from './facts.js';
 import type { LogFacts } from './log-facts.js';
 import { ownPeerUrls, peersOf, timeText } from './log-state.js';
 import { shareAddress } from './urls.js';
 
 /** A member that is well logs little, so logs that begin or end within this time count as alike. */
-const ALIKE_MILLIS = 3_600_000;
+const ALIKE_MILLIS = HOUR;
 
 /** Returns words such as "the server logs of cp1 and cp2, from … up to …". */
 export function coverageText(logs: readonly LogFacts[]): string {

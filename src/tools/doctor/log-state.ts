@@ -1,6 +1,7 @@
 /** Small questions about a member's server log that several rules ask. */
 
 import { counted, nounFor } from '../../base/counted.js';
+import { MINUTE } from '../../base/period.js';
 import type { LogEvent, LogFacts, LoggedMember, Quotation, Warnings } from './log-facts.js';
 import { isConnectionError, isProcessError, type ProcessError } from './log-messages.js';
 import { shareAddress, urlParts } from './urls.js';
@@ -12,11 +13,11 @@ const LASTING_MILLIS = 4000;
 /** When a cluster is shut down, its last member is without a leader for a while. */
 const SHUTDOWN_MILLIS = 30_000;
 /** A member with a large database and a long WAL starts within this time. */
-const MAX_START_MILLIS = 10 * 60_000;
+const MAX_START_MILLIS = 10 * MINUTE;
 /** A healthy member logs a few warnings too. Pasted lines, however, were chosen for a reason. */
 const MIN_WARNINGS = { excerpt: 2, run: 20 };
 /** A longer log that lacks the start was rotated, and not chosen by hand. */
-const MAX_PASTED_MILLIS = 15 * 60_000;
+const MAX_PASTED_MILLIS = 15 * MINUTE;
 
 /** Whether an event was still being logged when the run or its log ended. */
 export function isCurrent({ run }: LogFacts, { lastTime }: Quotation | Warnings): boolean {

@@ -1,4 +1,5 @@
 import { mapInParallel } from '../../base/chunks.js';
+import { DAY } from '../../base/period.js';
 import { backupName, backupOf, manifestFile, snapshotFiles } from './file-names.js';
 import {
   type BackupStore,
@@ -25,7 +26,7 @@ const MAX_NAMES = 1000;
 /**
  * Age at which an unfinished file or a claim counts as left behind by a process that was killed.
  */
-export const ABANDONED_MILLIS = 24 * 60 * 60 * 1000;
+export const ABANDONED_MILLIS = DAY;
 
 /** A file of a store, hidden or not. */
 export interface StoreEntry extends StoredFile {

@@ -1,6 +1,7 @@
 import { renameSync, type Stats } from 'node:fs';
 import { lstat, lutimes, readdir, rm, statfs } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { HOUR, MINUTE } from '../../period.js';
 import { isErrno, isSystemError } from '../errno.js';
 import type { Flock, FlockMode, FlockRefusal } from '../locks/flock.js';
 import { hasOpen } from '../process/descendants.js';
@@ -19,9 +20,9 @@ import { isLocal } from './volume-kinds.js';
  * 3. Otherwise, as for another machine on NFS, only time does: the maker touches its path.
  */
 
-const TOUCH_MILLIS = 60 * 1000;
+const TOUCH_MILLIS = MINUTE;
 /** Leaves room for clocks that differ, and for a machine that stalls. */
-const ABANDONED_MILLIS = 60 * 60 * 1000;
+const ABANDONED_MILLIS = HOUR;
 
 /** A temporary directory with an entry of this name has been left to the user. */
 export const KEPT_MARK = 'kept';

@@ -2,6 +2,7 @@ import { Cron } from 'croner';
 import { doublingMillis } from '../../backoff.js';
 import { isError } from '../../errors.js';
 import { formatGoMillis, parseGoDuration } from '../../go-format.js';
+import { MINUTE, SECOND } from '../../period.js';
 import type { Clock } from './clock.js';
 import { pause } from './pause.js';
 
@@ -15,12 +16,11 @@ import { pause } from './pause.js';
  */
 
 /** Maximum length of a single wait, so that a change of the clock is noticed. */
-const MAX_WAIT_MILLIS = 60 * 1000;
+const MAX_WAIT_MILLIS = MINUTE;
 const FIRST_RETRY_MILLIS = 1000;
-const MAX_RETRY_MILLIS = 5 * 60 * 1000;
+const MAX_RETRY_MILLIS = 5 * MINUTE;
 /** Work that has run this long, and past the next scheduled time, is reported as overdue. */
-const OVERDUE_MILLIS = 10 * 60 * 1000;
-const SECOND_MILLIS = 1000;
+const OVERDUE_MILLIS = 10 * MINUTE;
 
 const TIME_ZONE = /^(?:CRON_)?TZ=(\S*)\s*/;
 const INTERVAL = /^@every(?:\s+|$)/;
@@ -102,7 +102,7 @@ function cronTimes(pattern: string, timezone: string | undefined): Times | undef
 function intervalTimes(duration: string): Times {
   const nanos = parseGoDuration(duration);
   if (nanos <= 0) throw new Error('the interval must be above 0');
-  const millis = Math.max(1, Math.floor(nanos / 1e9)) * SECOND_MILLIS;
+  const millis = Math.max(1, Math.floor(nanos / 1e9)) * SECOND;
   const last = (now: number): number => now - (now % millis);
   return { last, next: (now) => last(now) + millis };
 }

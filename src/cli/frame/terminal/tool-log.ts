@@ -1,6 +1,7 @@
 /** The logger of the command-line tools. The server has a logger of its own. */
 
 import { type LogFields, type Logger, type LogLevel, SEVERITY } from '../../../base/logger.js';
+import { MINUTE } from '../../../base/period.js';
 import type { Terminal } from './terminal.js';
 
 /** Returns whether a text names a log level. */
@@ -128,7 +129,7 @@ function rfc3339(date: Date): string {
 /** Formats a time as `2006-01-02T15:04:05.000`, in local time. */
 export function localTime(date: Date): string {
   const offset = -date.getTimezoneOffset();
-  return new Date(date.getTime() + offset * 60_000).toISOString().slice(0, -1);
+  return new Date(date.getTime() + offset * MINUTE).toISOString().slice(0, -1);
 }
 
 function zone(date: Date, colon: string): string {

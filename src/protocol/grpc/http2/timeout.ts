@@ -1,9 +1,10 @@
 import { quoteGo } from '../../../base/go-format.js';
+import { HOUR, MINUTE, SECOND } from '../../../base/period.js';
 
 export const UNIT_MILLIS: ReadonlyMap<string, number> = new Map([
-  ['H', 3_600_000],
-  ['M', 60_000],
-  ['S', 1000],
+  ['H', HOUR],
+  ['M', MINUTE],
+  ['S', SECOND],
   ['m', 1],
   ['u', 1e-3],
   ['n', 1e-6],

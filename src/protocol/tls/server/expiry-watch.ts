@@ -1,5 +1,6 @@
 import type { Logger } from '../../../base/logger.js';
 import type { Gauge } from '../../../base/metrics.js';
+import { DAY } from '../../../base/period.js';
 import type { Clock, Timer } from '../../../base/platform/time/clock.js';
 import { certificateFacts, notAfterMillis } from '../certificate-facts.js';
 import { parseCertificates } from '../key-pair.js';
@@ -7,7 +8,6 @@ import { type ReadFile, readNamed } from './certificate-source.js';
 
 /** A warning is logged each day for a certificate that expires within this many days. */
 const WARNING_DAYS = 30;
-const MILLIS_PER_DAY = 24 * 3600 * 1000;
 
 /** A certificate file that this server uses. */
 export interface WatchedFile {
@@ -38,7 +38,7 @@ export class ExpiryWatch {
 
   start(): void {
     this.#look();
-    this.#timer = this.#options.clock.setPeriodic(MILLIS_PER_DAY, () => this.#look());
+    this.#timer = this.#options.clock.setPeriodic(DAY, () => this.#look());
   }
 
   /** Stops the checks; resolves when the check in progress has finished. */

@@ -1,13 +1,14 @@
 import { generateKeyPair } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { Logger } from '../../../base/logger.js';
+import { DAY } from '../../../base/period.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { replaceFile } from '../../../base/platform/files/whole-file.js';
 import type { Random } from '../../../base/platform/random/random.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { pemText } from '../x509/pem.js';
 
-const MILLIS_PER_YEAR = 365 * 24 * 3600 * 1000;
+const MILLIS_PER_YEAR = 365 * DAY;
 const SERIAL_BYTES = 16;
 
 export interface SelfSignedOptions {

@@ -1,3 +1,4 @@
+import { MINUTE } from '../../../base/period.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { type Certificate, parseCertificate } from './certificate.js';
 
@@ -7,7 +8,7 @@ import { type Certificate, parseCertificate } from './certificate.js';
  */
 const MAX_CACHED_BYTES = 1024 * 1024;
 /** A new certificate also displaces those of this age, so that replaced ones do not pile up. */
-const MAX_AGE_MILLIS = 5 * 60 * 1000;
+const MAX_AGE_MILLIS = 5 * MINUTE;
 
 let cachedBytes = 0;
 const certificates = new Map<string, { certificate: Certificate; addedMillis: number }>();

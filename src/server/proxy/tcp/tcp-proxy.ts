@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { errorMessage } from '../../../base/errors.js';
 import { formatGoMillis } from '../../../base/go-format.js';
 import type { Logger } from '../../../base/logger.js';
+import { MINUTE } from '../../../base/period.js';
 import type { Random } from '../../../base/platform/random/random.js';
 import type { Clock, Timer } from '../../../base/platform/time/clock.js';
 import { joinHostPort } from '../../../protocol/net/address.js';
@@ -12,9 +13,9 @@ import { type Remote, Remotes } from './remotes.js';
 /** How long a connection may take to send its last data after the other side has failed. */
 const FLUSH_MILLIS = 10_000;
 /** How long a connection may be idle after one side has ended. */
-const HALF_CLOSED_MILLIS = 60_000;
+const HALF_CLOSED_MILLIS = MINUTE;
 /** The retry delay that is used with `--retry-delay=0`. */
-const DEFAULT_RETRY_MILLIS = 5 * 60 * 1000;
+const DEFAULT_RETRY_MILLIS = 5 * MINUTE;
 const MIN_RETRY_MILLIS = 100;
 /** Longest interval of a Node timer, about 25 days. */
 const MAX_RETRY_MILLIS = 2 ** 31 - 1;

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { errorMessage } from '../../../base/errors.js';
-import { DAY } from '../../../base/period.js';
+import { DAY, HOUR } from '../../../base/period.js';
 import { FileTree } from '../../../base/platform/files/file-tree.js';
 import { TreeReader } from '../../../base/platform/files/read-tree.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
@@ -23,7 +23,7 @@ const READ_MILLIS = 20_000;
  * A file that changes all the time must not fill the store. After this many archives in one period,
  * changes wait for the next, except those of an EncryptionConfiguration.
  */
-const CHANGES = { maxArchives: 20, periodMillis: 60 * 60 * 1000 };
+const CHANGES = { maxArchives: 20, periodMillis: HOUR };
 /** A backup follower extends one backup while it makes the next. */
 const REMEMBERED_BACKUPS = 2;
 const SHOWN_PROBLEMS = 5;

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { errorMessage, isError } from '../../../base/errors.js';
 import { silentLogger } from '../../../base/logger.js';
+import { MINUTE } from '../../../base/period.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
@@ -22,7 +23,7 @@ import { DrillFailure } from './check-problem.js';
  */
 
 /** Time limit of all calls together. Hashing a large database takes the longest. */
-const CALLS_MILLIS = 10 * 60 * 1000;
+const CALLS_MILLIS = 10 * MINUTE;
 const LEASE_SECONDS = 60;
 const FIRST_KEY = Buffer.of(0);
 const ENABLED = Buffer.from('authEnabled');

@@ -8,7 +8,7 @@
 import { errorMessage } from '../../../base/errors.js';
 import { compareLogs } from '../../../base/history-match.js';
 import { FROM_KEY_END } from '../../../base/key-range.js';
-import { DAY } from '../../../base/period.js';
+import { DAY, HOUR, MINUTE } from '../../../base/period.js';
 import type { Shortfall } from '../../../base/shortfall.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { StatusResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
@@ -41,9 +41,9 @@ import { type UsersVerdict, UsersWatch } from './users-watch.js';
  * If nobody has stored the cluster's changes for longer than this, a new full backup is made,
  * because the times of the changes in that pause are unknown.
  */
-const LONG_PAUSE_MILLIS = 60 * 60 * 1000;
+const LONG_PAUSE_MILLIS = HOUR;
 /** How often the store is searched for lost files, and for newer backups of other processes. */
-const SEARCH_MILLIS = 60_000;
+const SEARCH_MILLIS = MINUTE;
 /**
  * A new full backup is made when the segments together have become larger than the last one. But
  * they must also exceed this size, so that a tiny backup is not replaced all the time.
@@ -64,12 +64,12 @@ const COMPARE_MILLIS = 5000;
  * The minimum interval for comparing the users of etcd 3.4 without its metrics, where each comparison
  * must read all users and roles.
  */
-const COSTLY_COMPARE_MILLIS = 60_000;
+const COSTLY_COMPARE_MILLIS = MINUTE;
 /**
  * Segments do not hold users or members, so a change of these is stored by a new full backup. This
  * is the minimum interval between two such backups.
  */
-const CHANGED_BACKUP_MILLIS = 60_000;
+const CHANGED_BACKUP_MILLIS = MINUTE;
 /**
  * Time limit of the full backup that stores changed users or members when the process stops.
  * Kubernetes kills a pod after 30 s.
@@ -77,9 +77,9 @@ const CHANGED_BACKUP_MILLIS = 60_000;
 const LAST_BACKUP_MILLIS = 20_000;
 const UNWATCHED: readonly Unwatched[] = ['users', 'members'];
 /** Pause after a failed full backup. Segments are still written during the pause. */
-const RETRY_MILLIS = 5 * 60 * 1000;
+const RETRY_MILLIS = 5 * MINUTE;
 /** Time limit for hashing a large database. */
-const HASH_MILLIS = 10 * 60 * 1000;
+const HASH_MILLIS = 10 * MINUTE;
 
 /** A full backup that is being extended. */
 export interface ExtendedBackup {

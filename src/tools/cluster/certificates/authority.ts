@@ -1,6 +1,7 @@
 import { generateKeyPairSync, type KeyObject, randomBytes } from 'node:crypto';
 import { counted } from '../../../base/counted.js';
 import { errorMessage } from '../../../base/errors.js';
+import { DAY, HOUR } from '../../../base/period.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { loadKeyPair, loadPrivateKey } from '../../../protocol/tls/key-pair.js';
 import { type Certificate, parseCertificate } from '../../../protocol/tls/x509/certificate.js';
@@ -25,11 +26,10 @@ import { readPemFile } from './pem-files.js';
  * serial number.
  */
 
-export const MILLIS_PER_DAY = 24 * 3600 * 1000;
 /**
  * A certificate is valid from this long ago, so that a machine whose clock is behind accepts it.
  */
-const BACKDATING_MILLIS = 3600 * 1000;
+const BACKDATING_MILLIS = HOUR;
 const SERIAL_BYTES = 16;
 /** The longest common name that RFC 5280 allows. */
 const MAX_COMMON_NAME = 64;
@@ -87,7 +87,7 @@ export function newTerm(days: number, nowMillis: number, issuer?: Certificate): 
   return {
     serial: randomBytes(SERIAL_BYTES),
     notBeforeMillis: nowMillis - BACKDATING_MILLIS,
-    notAfterMillis: Math.min(nowMillis + days * MILLIS_PER_DAY, issuer?.notAfterMillis ?? Infinity),
+    notAfterMillis: Math.min(nowMillis + days * DAY, issuer?.notAfterMillis ?? Infinity),
   };
 }
 
@@ -97,7 +97,7 @@ export function shortTermWarning(
   days: number,
   nowMillis: number,
 ): string | undefined {
-  if (issuer.notAfterMillis >= nowMillis + days * MILLIS_PER_DAY - BACKDATING_MILLIS) {
+  if (issuer.notAfterMillis >= nowMillis + days * DAY - BACKDATING_MILLIS) {
     return undefined;
   }
   return `an authority expires on ${dayText(issuer.notAfterMillis)}, so its certificates expire then too, in less than ${counted(days, 'day')}`;

@@ -1,5 +1,6 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { errorMessage } from '../../../base/errors.js';
+import { DAY } from '../../../base/period.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { accessOfOthers } from '../../../base/platform/files/user-files.js';
 import { ToolError } from '../../../base/tool-error.js';
@@ -16,7 +17,6 @@ import {
   type IssuingOptions,
   isAuthority,
   isSelfIssued,
-  MILLIS_PER_DAY,
   newTerm,
   readAuthority,
   requireAccepted,
@@ -126,7 +126,7 @@ async function* replaceFiles(
 export function planRenewal(files: readonly PemFile[], options: RenewalOptions): RenewalPlan {
   const { days, withinDays = Infinity, authorityDays, nowMillis } = options;
   const isDue = ({ notAfterMillis }: Certificate): boolean =>
-    notAfterMillis <= nowMillis + withinDays * MILLIS_PER_DAY;
+    notAfterMillis <= nowMillis + withinDays * DAY;
   const found = authoritiesIn(files);
   const authorities =
     authorityDays === undefined ? found : renewRoots(found, files, isDue, authorityDays, nowMillis);

@@ -1,6 +1,7 @@
 /** Asks Prometheus' HTTP API. No text that leaves this file has a credential. */
 
 import { errorMessage } from '../../../base/errors.js';
+import { MINUTE } from '../../../base/period.js';
 import { parseJson } from '../../../base/plain-value.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { Secret } from '../../../base/secret.js';
@@ -19,7 +20,7 @@ import type { Labels } from './selector.js';
 const MAX_REPLY_BYTES = 16_000_000;
 const MAX_QUOTED_CHARACTERS = 300;
 /** A query sees no sample that is older, so no scrape interval is longer. */
-export const LOOKBACK_MILLIS = 5 * 60_000;
+export const LOOKBACK_MILLIS = 5 * MINUTE;
 
 export interface PrometheusAccess {
   /** With its path prefix, and without a login or a final slash. */

@@ -1,6 +1,7 @@
 /** Says what the series from Prometheus leave out, because a partial history is not health. */
 
 import { counted } from '../../../base/counted.js';
+import { MINUTE } from '../../../base/period.js';
 import { timeText } from '../log-state.js';
 import { ESSENTIAL_READINGS, READING_NAMES, READINGS } from '../series/readings.js';
 import { GAP_STEPS, type MemberSeries, type MetricsHistory } from '../series/series.js';
@@ -8,7 +9,7 @@ import type { PrometheusApi } from './api.js';
 import { type Feed, PEERS, targetOf } from './discovery.js';
 
 /** A restart of a member, its machine or Prometheus takes less. */
-const BRIEF_GAP_MILLIS = 5 * 60_000;
+const BRIEF_GAP_MILLIS = 5 * MINUTE;
 const MAX_LISTED_GAPS = 3;
 const DEBUGGING = READING_NAMES.filter((name) => READINGS[name].metric.includes('_debugging_'));
 

@@ -1,5 +1,6 @@
 /** Reads the history of one cluster's metrics from Prometheus. */
 
+import { DAY, HOUR, MINUTE } from '../../../base/period.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { Omissions } from '../collect/omissions.js';
@@ -22,10 +23,9 @@ import {
 import { readMembers } from './member-series.js';
 import { matchersFor } from './selector.js';
 
-const MINUTE_MILLIS = 60_000;
-const DEFAULT_PERIOD_MILLIS = 24 * 60 * MINUTE_MILLIS;
+const DEFAULT_PERIOD_MILLIS = DAY;
 /** An incident at the start of the period is compared with this time before it. */
-const BASELINE_MILLIS = 60 * MINUTE_MILLIS;
+const BASELINE_MILLIS = HOUR;
 /** Prometheus refuses more than 11,000. This allows a week in steps of a minute. */
 const MAX_POINTS = 10_500;
 /** Discovery covers all clusters, so it is coarse. */
@@ -150,7 +150,7 @@ async function readCluster(
   const intervals = (await api.at(end, `${HAS_LEADER}{${scope}}[${window}s]`))
     .filter((row) => feeds.some(({ target }) => target === targetOf(row)))
     .flatMap(({ times }) => usualInterval(times) ?? []);
-  const shortest = Math.min(MINUTE_MILLIS, ...intervals);
+  const shortest = Math.min(MINUTE, ...intervals);
   const step = shortest * Math.ceil((end - from) / MAX_POINTS / shortest);
   // Those caches leave multiples of the step as they are.
   const rounded = (time: number) => step * Math.floor(time / step);

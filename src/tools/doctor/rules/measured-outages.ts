@@ -1,7 +1,7 @@
 /** The doctor's rule for outages that metrics or etcdctl's saved output show, if no member says how it is now. */
 
 import { humanizeBytes } from '../../../base/go-format.js';
-import { durationText } from '../../../base/period.js';
+import { durationText, MINUTE } from '../../../base/period.js';
 import type { Facts } from '../facts.js';
 import { answering } from '../member-state.js';
 import { intervalsOf, type Span } from '../series/span.js';
@@ -12,7 +12,7 @@ import { reachesPresent } from '../slowness/measured-periods.js';
 import type { Step, SymptomRule, Verdict } from '../verdict.js';
 
 /** The kubelet waits up to five minutes before each start. An upgrade takes one or two restarts. */
-const LOOP = { restarts: 4, withinMillis: 25 * 60_000, lastWithinMillis: 6 * 60_000 };
+const LOOP = { restarts: 4, withinMillis: 25 * MINUTE, lastWithinMillis: 6 * MINUTE };
 
 const ASK_CLUSTER: Step = { text: 'Run the doctor against the cluster for the steps to recover' };
 

@@ -7,6 +7,7 @@
 
 import { counted } from '../../../base/counted.js';
 import { formatGoMillis, humanizeBytes } from '../../../base/go-format.js';
+import { HOUR } from '../../../base/period.js';
 import { clusterCommand, commandLine } from '../advice.js';
 import type { CurrentKeys, Facts, ServerFacts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
@@ -34,7 +35,7 @@ const PAGE_FACTOR = 2;
 /** Up to this number of keys, the doctor can usually read them all. */
 const FEW_KEYS = 4096;
 /** etcd's periodic compaction runs at least once an hour, whatever its retention. */
-const RECENT_COMPACTION_MILLIS = 2 * 60 * 60 * 1000;
+const RECENT_COMPACTION_MILLIS = 2 * HOUR;
 
 const SHORTER_HISTORY: Step = {
   text: "If the writes are intended, keep less history (--auto-compaction-retention, or the API server's --etcd-compaction-interval), or raise --quota-backend-bytes",

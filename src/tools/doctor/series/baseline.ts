@@ -1,12 +1,13 @@
 /** Finds what was usual before an incident. */
 
+import { MINUTE } from '../../../base/period.js';
 import { median } from './numbers.js';
 import type { Series } from './series.js';
 import { type Values, valuesBy } from './signals.js';
 import { positionAt, Span } from './span.js';
 
 /** The time for comparison is this many times as long as the incident, and has some scrapes. */
-const BASELINE = { factor: 4, minMillis: 10 * 60_000, parts: 9 };
+const BASELINE = { factor: 4, minMillis: 10 * MINUTE, parts: 9 };
 /** A source that begins less than this part of an incident before it shows nothing usual. */
 const MIN_COVERED_SHARE = 0.01;
 const MIN_MARGIN_MILLIS = 30_000;

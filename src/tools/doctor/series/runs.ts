@@ -1,11 +1,12 @@
 /** Groups the slow moments of logs or metrics into periods. */
 
+import { MINUTE } from '../../../base/period.js';
 import { median } from './numbers.js';
 
 /** Slow moments belong to one incident unless there is a longer calm between them. */
 const MAX_CALM_MILLIS = 120_000;
 /** In slowness that lasts longer, moments with this many times the usual delay stand by themselves. */
-export const CHRONIC = { millis: 30 * 60_000, peakFactor: 4 };
+export const CHRONIC = { millis: 30 * MINUTE, peakFactor: 4 };
 
 export interface Period {
   readonly start: number;

@@ -1,12 +1,13 @@
 /** Parses the times that etcd, journals and container runtimes write. */
 
+import { DAY } from '../../../base/period.js';
+
 const DATE_TIME = /^(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)([.,]\d+)? ?(Z|[+-]\d\d:?\d\d)?/;
 const SECONDS_SINCE_1970 = /^(\d{10}(\.\d+)?|\d\.\d+e\+09)$/;
 /** Log stores count milliseconds, microseconds or nanoseconds. */
 const FRACTIONS_SINCE_1970 = /^(\d{13})(\d{3}|\d{6})?$/;
 const SYSLOG_TIME = /^([A-Z][a-z]{2}) +(\d\d?) (\d\d:\d\d:\d\d)(\.\d+)?/;
-const DAY_MILLIS = 86_400_000;
-export const HALF_YEAR_MILLIS = 182 * DAY_MILLIS;
+export const HALF_YEAR_MILLIS = 182 * DAY;
 /** Threads log slightly out of order, and some of etcd 3.4's times are whole seconds. */
 export const MAX_DISORDER_MILLIS = 2000;
 
@@ -39,7 +40,7 @@ function parseEpochTime(text: string): number | undefined {
 /** Moves a time whose year is unknown into the year in which it is nearest to another. */
 export function inYearNear(time: number, reference: number): number {
   const date = new Date(time);
-  const years = Math.round((reference - time) / (365.25 * DAY_MILLIS));
+  const years = Math.round((reference - time) / (365.25 * DAY));
   return date.setFullYear(date.getFullYear() + years);
 }
 
@@ -53,5 +54,5 @@ export function parseSyslogTime(text: string, nowMillis: number): number | undef
   const thisYear = new Date(nowMillis).getFullYear();
   return [thisYear + 1, thisYear, thisYear - 1]
     .map((year) => Date.parse(`${month} ${day} ${year} ${clock}`) + Number(fraction) * 1000)
-    .find((millis) => millis <= nowMillis + DAY_MILLIS);
+    .find((millis) => millis <= nowMillis + DAY);
 }

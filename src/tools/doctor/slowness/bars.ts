@@ -1,5 +1,6 @@
 /** Draws signals over time as lines of bars, for a terminal. */
 
+import { DAY, HOUR } from '../../../base/period.js';
 import { shownText } from '../../../base/shown-key.js';
 import type { Facts } from '../facts.js';
 import type { Incident, SignalChange } from '../incident.js';
@@ -16,7 +17,6 @@ const LABEL_SPACING = 10;
 /** The rows of a table. The page and the JSON have all. */
 const MAX_ROWS = { symptoms: 3, others: 5 };
 const TABLE_BAR_WIDTHS = [20, 10];
-const HOUR_MILLIS = 3_600_000;
 
 /** Returns an axis and a line for each member; nothing if no request was slow. */
 export function barLines(facts: Facts, lineWidth: number): string[] {
@@ -55,8 +55,8 @@ export function barLines(facts: Facts, lineWidth: number): string[] {
 
 function labelOf(time: number, spanMillis: number): string {
   const [day, clock] = [dayText(time).slice(5), clockText(time)];
-  if (spanMillis > 24 * HOUR_MILLIS) return `${day} ${clock.slice(0, 2)}h`;
-  return spanMillis > HOUR_MILLIS / 4 ? clock.slice(0, 5) : clock;
+  if (spanMillis > DAY) return `${day} ${clock.slice(0, 2)}h`;
+  return spanMillis > HOUR / 4 ? clock.slice(0, 5) : clock;
 }
 
 /** Returns the table of what changed during an incident; nothing if nothing was measured. */

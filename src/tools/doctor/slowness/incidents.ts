@@ -1,6 +1,6 @@
 /** Finds the incidents in whatever is at hand: server logs, a history of metrics, a live sample, totals. */
 
-import { durationText } from '../../../base/period.js';
+import { DAY, durationText, SECOND } from '../../../base/period.js';
 import type { Facts } from '../facts.js';
 import type { Incident } from '../incident.js';
 import { sum } from '../series/numbers.js';
@@ -38,7 +38,7 @@ const LOGGED_SHARE = 0.25;
 const MIN_SLOW_SINCE_START = 100;
 /** The stalls of a member that hardly anybody has used, as during its start, have delayed nothing. */
 const MIN_REQUESTS_IN_USE = 50;
-const DAY_SECONDS = 86_400;
+const DAY_SECONDS = DAY / SECOND;
 
 /** A period of slowness, and how far its source reaches. */
 interface Sighting extends Episode {

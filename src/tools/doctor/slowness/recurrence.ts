@@ -1,10 +1,10 @@
 /** Notices incidents that come back on a schedule, which points to a timer or a cron job. */
 
+import { DAY, HOUR, MINUTE } from '../../../base/period.js';
 import type { Incident } from '../incident.js';
 import { clockText, many } from './causes/wording.js';
 import { groupBy } from './digest/time-slots.js';
 
-const MINUTE = 60_000;
 /** Among many incidents at random times, a few fit any schedule. */
 const MIN_PUNCTUAL_SHARE = 0.6;
 
@@ -17,19 +17,19 @@ const SCHEDULES = [
     text: () => `every ${minutes} minutes`,
   })),
   {
-    period: 60 * MINUTE,
+    period: HOUR,
     slack: 2 * MINUTE,
     times: 3,
     text: (clock: string) => `every hour at about minute ${clock.slice(3, 5)}`,
   },
   ...[2, 3, 4, 6, 8, 12].map((hours) => ({
-    period: hours * 60 * MINUTE,
+    period: hours * HOUR,
     slack: 2 * MINUTE,
     times: 3,
     text: () => `every ${hours} hours`,
   })),
   {
-    period: 24 * 60 * MINUTE,
+    period: DAY,
     slack: 5 * MINUTE,
     times: 2,
     text: (clock: string) => `every day at about ${clock.slice(0, 5)}`,

@@ -1,4 +1,5 @@
 import { unitMillis } from '../../../base/duration.js';
+import { DAY, HOUR, MINUTE } from '../../../base/period.js';
 import { safeJsonString } from '../../../base/plain-value.js';
 import { ToolError } from '../../../base/tool-error.js';
 
@@ -9,9 +10,7 @@ import { ToolError } from '../../../base/tool-error.js';
  * zone.
  */
 
-const HOUR_MILLIS = 60 * 60 * 1000;
-const DAY_MILLIS = 24 * HOUR_MILLIS;
-const YEAR_MILLIS = 365.25 * DAY_MILLIS;
+const YEAR_MILLIS = 365.25 * DAY;
 const MAX_AGE_MILLIS = 500 * YEAR_MILLIS;
 const MAX_TEXT_LENGTH = 100;
 
@@ -137,8 +136,8 @@ function readCalendar(text: string, now: number): number | string | undefined {
   const seconds = (hours * 60 + Number(minute)) * 60 + Number(second);
   const clock = seconds * 1000 + Number(fraction.padEnd(3, '0').slice(0, 3));
   const zone = takeZone(take, now);
-  if (zone === undefined || clock > DAY_MILLIS || (half && Number(hour) > 12)) return undefined;
-  const today = Math.floor((now + zone(now)) / DAY_MILLIS) * DAY_MILLIS;
+  if (zone === undefined || clock > DAY || (half && Number(hour) > 12)) return undefined;
+  const today = Math.floor((now + zone(now)) / DAY) * DAY;
   const day = rest === '' && hour !== undefined ? today : readDay(rest, today);
   if (typeof day !== 'number') return day;
   return resolveInZone(day + clock, zone, hour !== undefined);
@@ -170,7 +169,7 @@ function resolveInZone(
   hasTimeOfDay: boolean,
 ): number | string | undefined {
   // The zone's offset is either that of the day before or that of the day after.
-  const candidates = [-DAY_MILLIS, DAY_MILLIS].map((shift) => asUtc - zone(asUtc + shift));
+  const candidates = [-DAY, DAY].map((shift) => asUtc - zone(asUtc + shift));
   const [first, other = first] = candidates.filter((moment) => moment + zone(moment) === asUtc);
   // A date without a time means the start of the day. It is not refused even in a zone whose clocks
   // skip or repeat midnight on that day.
@@ -194,14 +193,14 @@ function takeZone(take: Take, now: number): Zone | undefined {
   const [sign, hours, minutes = '0'] = take(
     /(?:^| )(?:gmt|utc)?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?(?: [a-z]{2,4}[tck]$| \1\d+$| |$)/,
   );
-  if (sign) return () => Number(`${sign}1`) * (Number(hours) * 60 + Number(minutes)) * 60_000;
+  if (sign) return () => Number(`${sign}1`) * (Number(hours) * 60 + Number(minutes)) * MINUTE;
   const [timeZone] = take(/(?:^| )([a-z]+\/[a-z][\w/+-]+)$/);
   if (timeZone !== undefined) return zoneNamed(timeZone);
   const names = ZONES.match(/[a-z]+/g)?.join('|');
   const [name] = take(new RegExp(`(?:^| )(${names})(?: |$)`));
   const listed = new RegExp(` ${name}:(\\S+)`).exec(ZONES)?.[1];
   if (listed === undefined) return offsetMillis;
-  const offsets = listed.split(',').map((each) => Number(each) * HOUR_MILLIS);
+  const offsets = listed.split(',').map((each) => Number(each) * HOUR);
   const [offset = Number.NaN] = offsets.includes(offsetMillis(now)) ? [offsetMillis(now)] : offsets;
   return Number.isNaN(offset) ? undefined : () => offset;
 }
@@ -223,14 +222,14 @@ function zoneNamed(timeZone: string): Zone | undefined {
  */
 function readDay(text: string, today: number): number | string | undefined {
   const near = ['yesterday', 'today', 'tomorrow'].indexOf(text);
-  if (near >= 0) return today + (near - 1) * DAY_MILLIS;
+  if (near >= 0) return today + (near - 1) * DAY;
   const [, last, word, date] = /^(last[ .])?([a-z]+)(?: (.+))?$/.exec(text) ?? [];
   const weekday = indexIn(WEEKDAYS, word);
   if (weekday < 0) return readDate(text, today);
   const day = date === undefined ? today : readDate(date, today);
   if (typeof day !== 'number') return day;
   const daysSince = (new Date(day).getUTCDay() - weekday + 7) % 7;
-  if (date === undefined) return today - (daysSince || (last ? 7 : 0)) * DAY_MILLIS;
+  if (date === undefined) return today - (daysSince || (last ? 7 : 0)) * DAY;
   return daysSince === 0 ? day : 'that date falls on a different day of the week';
 }
 
@@ -240,7 +239,7 @@ function readDay(text: string, today: number): number | string | undefined {
  * tomorrow's date.
  */
 function readDate(text: string, today: number): number | undefined {
-  const thisYear = new Date(today + DAY_MILLIS).getUTCFullYear();
+  const thisYear = new Date(today + DAY).getUTCFullYear();
   const readings = [
     /^(?<year>\d{4})[-/.](?<month>\d\d?)[-/.](?<day>\d\d?)$/,
     /^(?<day>\d\d?)[-/.](?<month>\d\d?)[-/.](?<year>\d{4})$/,
@@ -254,7 +253,7 @@ function readDate(text: string, today: number): number | undefined {
     const index = Number(month) > 0 ? Number(month) - 1 : indexIn(MONTHS, month);
     const found = (year ? [Number(year)] : [thisYear, thisYear - 1])
       .map((each) => new Date(0).setUTCFullYear(each, index, Number(day)))
-      .find((at) => new Date(at).getUTCMonth() === index && (year || at <= today + DAY_MILLIS));
+      .find((at) => new Date(at).getUTCMonth() === index && (year || at <= today + DAY));
     return found ?? [];
   });
   return new Set(readings).size === 1 ? readings[0] : undefined;
@@ -266,7 +265,7 @@ function indexIn(names: string, word = ''): number {
 }
 
 function offsetMillis(millis: number): number {
-  return -new Date(millis).getTimezoneOffset() * 60_000;
+  return -new Date(millis).getTimezoneOffset() * MINUTE;
 }
 
 function localText(millis: number): string {

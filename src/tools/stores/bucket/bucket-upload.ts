@@ -1,3 +1,4 @@
+import { MINUTE } from '../../../base/period.js';
 import { StoreError, type UnpublishedFile, unlessRefused } from '../store.js';
 import { ServiceError } from './answers.js';
 import type { Bucket, ObjectRequest, PartUpload } from './bucket.js';
@@ -13,7 +14,7 @@ const MAX_PARTS = 10_000;
  * How long an upload retries a request after the connection was lost. If it gives up, everything
  * must be sent again.
  */
-const UPLOAD_RETRY_MILLIS = 2 * 60 * 1000;
+const UPLOAD_RETRY_MILLIS = 2 * MINUTE;
 
 /** A part of the file that is being collected or sent. */
 interface Part {

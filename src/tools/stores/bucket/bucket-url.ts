@@ -1,4 +1,5 @@
 import { parseGoDuration } from '../../../base/go-format.js';
+import { HOUR } from '../../../base/period.js';
 import { hasLogin, shownLocation, withoutUrlSecrets } from '../../../base/url-secrets.js';
 import { StoreLocationError } from '../store.js';
 import { type BucketKind, urlFormOf } from './bucket-kind.js';
@@ -11,7 +12,7 @@ import { type BucketKind, urlFormOf } from './bucket-kind.js';
 
 const COMMON_OPTIONS = ['instance-role', 'timeout'];
 const DEFAULT_TIMEOUT_MILLIS = 20_000;
-const MAX_TIMEOUT_MILLIS = 60 * 60 * 1000;
+const MAX_TIMEOUT_MILLIS = HOUR;
 const LOOPBACK = /^(127(\.\d+){3}|\[::1\]|localhost)$/;
 
 /** What the URLs of all clouds say. */

@@ -1,14 +1,15 @@
 import { escape as escapeQuery, unescape as unescapeQuery } from 'node:querystring';
 import { errorMessage } from '../../../base/errors.js';
+import { MINUTE } from '../../../base/period.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { MASK, Secret } from '../../../base/secret.js';
 import { StoreError } from '../store.js';
 import { oneLine } from './answers.js';
 
 /** Credentials are renewed this long before they expire. */
-const EARLY_MILLIS = 5 * 60 * 1000;
+const EARLY_MILLIS = 5 * MINUTE;
 /** Credentials without an expiry are read again after this time. */
-const UNDATED_MILLIS = 5 * 60 * 1000;
+const UNDATED_MILLIS = 5 * MINUTE;
 /** While the credentials are valid, their source is asked at most once in this time. */
 const MIN_INTERVAL_MILLIS = 30_000;
 

@@ -1,4 +1,5 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
+import { MINUTE } from '../../../base/period.js';
 import type { TimeBounds } from '../../../base/time-span.js';
 import { DEFAULT_REGISTRY_PREFIX } from '../../decoding/object-key.js';
 import { namespaceOf } from '../../decoding/object-name.js';
@@ -31,7 +32,7 @@ export const PAUSE_MILLIS = 2000;
  */
 const VAGUE_MILLIS = 15_000;
 /** The longest pause within one Helm command, in ms. Helm may wait long for hooks and pods. */
-const HELM_MILLIS = 30 * 60_000;
+const HELM_MILLIS = 30 * MINUTE;
 /**
  * If the timestamp in an object is this much earlier than the write of its key, in ms, the write is
  * taken for the restore of an old version.

@@ -1,11 +1,12 @@
 /** Remembers the latest restarts, elections and member changes, which may explain an error. */
 
+import { MINUTE } from '../../../../base/period.js';
 import type { Milestone } from '../../log-facts.js';
 import { detached, type LogRecord } from '../../server-log/record.js';
 
 const MAX_MILESTONES = 4;
 /** What happened longer before an error is not shown with it. */
-const MAX_LEAD_MILLIS = 5 * 60_000;
+const MAX_LEAD_MILLIS = 5 * MINUTE;
 
 const MILESTONE =
   /^(?:\S+: )?(?:(?<start>starting an etcd server|etcd Version: )|\w+ (?:elected leader|changed leader from \w+ to) (?<elected>\w{1,16})|\w+ lost leader (?<lost>\w{1,16})|(?<change>added|removed|promoted?|updated) member(?: (?<id>[0-9a-f]{2,16})\b|$))/;

@@ -1,6 +1,7 @@
 /** The rule for a member that does not fail, but that something else keeps stopping. */
 
 import { formatGoMillis } from '../../../../base/go-format.js';
+import { MINUTE } from '../../../../base/period.js';
 import type { LogRun } from '../../log-facts.js';
 import { startTexts, timeText } from '../../log-state.js';
 import { kubectl, platformOf } from '../../platform.js';
@@ -10,7 +11,7 @@ import { type Author, authorsIn } from './authors.js';
 /** Fewer stops in a row may be maintenance. */
 const MIN_STOPS = 4;
 /** The longest time from one start of a loop to the next. The kubelet waits up to five minutes. */
-const MAX_CYCLE_MILLIS = 15 * 60_000;
+const MAX_CYCLE_MILLIS = 15 * MINUTE;
 
 export const restartLoops: Rule = (facts) =>
   authorsIn(facts).flatMap((author) => {

@@ -1,5 +1,6 @@
 /** Finds the elections, restarts and maintenance in the log of one member. */
 
+import { HOUR } from '../../../../base/period.js';
 import { detached } from '../../server-log/record.js';
 import type { DatabaseSize, MemberEvent } from '../../slowness-facts.js';
 import type { Line } from './capnslog.js';
@@ -11,7 +12,7 @@ const KEPT_EVENTS = 500;
 const KEPT_SIZES = 300;
 /** Kubernetes compacts every five minutes. Only a long compaction is an event. */
 const LONG_COMPACTION_MILLIS = 1000;
-const MAX_REFUSAL_GAP_MILLIS = 3_600_000;
+const MAX_REFUSAL_GAP_MILLIS = HOUR;
 
 const NO_SPACE = /no space$|database space exceeded/;
 const LEADERSHIP =

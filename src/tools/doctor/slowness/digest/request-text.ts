@@ -1,5 +1,6 @@
 /** Reads the texts in which etcd logs requests and durations. */
 
+import { DAY, MINUTE } from '../../../../base/period.js';
 import { DEFAULT_REGISTRY_PREFIX, directoryOf } from '../../../decoding/object-key.js';
 import { commonDirectory, type ShapeKey } from './tally.js';
 
@@ -18,7 +19,7 @@ const KEY_RANGE = /key:"([^"\\]*(?:\\.[^"\\]*)*)"(?: +range_end:"([^"\\]*(?:\\.[
 const DURATION = /^(?:(\d+)h)?(?:(\d+)m(?!s))?([\d.]+)(s|ms|[µμu]s|ns)?$/;
 const UNIT_MILLIS: Readonly<Record<string, number>> = { s: 1000, ms: 1, ns: 1e-6 };
 /** A longer duration comes from a garbled line. */
-const MAX_MILLIS = 24 * 3_600_000;
+const MAX_MILLIS = DAY;
 
 /**
  * Parses one of Go's durations into ms; 0 if it is missing or cut off. `parseGoDuration` is exact,
@@ -30,7 +31,7 @@ export function millisIn(text = ''): number {
     const [, hours = 0, minutes = 0, amount, unit] = DURATION.exec(text) ?? [];
     if (unit === undefined) return 0;
     const wholeMinutes = Number(hours) * 60 + Number(minutes);
-    millis = wholeMinutes * 60_000 + Number(amount) * (UNIT_MILLIS[unit] ?? 1e-3);
+    millis = wholeMinutes * MINUTE + Number(amount) * (UNIT_MILLIS[unit] ?? 1e-3);
   }
   return millis > 0 && millis < MAX_MILLIS ? millis : 0;
 }

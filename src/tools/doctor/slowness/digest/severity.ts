@@ -3,6 +3,7 @@
  * Every test is a lower limit on a sum or a maximum, so more slow requests never make it milder.
  */
 
+import { MINUTE } from '../../../../base/period.js';
 import type { MemberEvent, RequestShape, Tally } from '../../slowness-facts.js';
 import { longestRequestIn, measureOf, merged, requestsIn } from './tally.js';
 import { groupBy, type Slot } from './time-slots.js';
@@ -14,7 +15,7 @@ export const BRIEF = { costMillis: 5000, longestMillis: 2000 };
 /** Requests that are under way when a member is shut down wait for up to about this long. */
 export const RESTART_MILLIS = 15_000;
 /** Slow requests that are mild at each moment count if so many come within this time. */
-const FREQUENT = { requests: 100, withinMillis: 100 * 60_000 };
+const FREQUENT = { requests: 100, withinMillis: 100 * MINUTE };
 /** Each takes several times its size in memory, so they are a danger before they are slow. */
 const HEAVY_LISTS = { count: 3, bytes: 100e6 };
 /** A read asks again every 500 ms, so these add up to more than a busy moment. */
