@@ -11,7 +11,7 @@ import {
 import { Event_EventType } from '../protocol/proto/gen/mvccpb/kv.js';
 import { SERVICES } from '../protocol/proto/services.js';
 import type { CallOptions, RpcCaller } from './caller.js';
-import { isRecent, scannedRevisions } from './feed/watch-cost.js';
+import { isRecent, scannedRevisions } from './watch-cost.js';
 
 /** Assumed size of a key with its value. */
 const ROW_BYTES = 2000;

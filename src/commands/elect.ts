@@ -1,6 +1,6 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag } from '../base/flags/declaration.js';
-import { LeasedWork } from '../cli/cluster/leased-work.js';
+import { LeasedWork } from '../cli/etcdctl/lock/leased-work.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';

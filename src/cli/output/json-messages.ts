@@ -19,7 +19,7 @@ import type {
   TxnResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Event, KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import type { Rule } from '../etcdctl/auth/access.js';
+import type { Rule } from './access-decision.js';
 import { type Json, JsonObject, jsonBytes } from './go-json.js';
 import { hexId } from './go-text.js';
 import type { GetOptions } from './printer.js';

@@ -24,8 +24,7 @@ import {
 import { Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { SnapshotSummary } from '../../tools/files/snapshots/snapshot-status.js';
 import type { LeaseTimes } from '../../tools/read/cluster-state/cluster-state.js';
-import type { Reason, Rule } from '../etcdctl/auth/access.js';
-import { rangeText } from '../etcdctl/auth/range-text.js';
+import type { Reason, Rule } from './access-decision.js';
 import { enumName, hexBytes, hexId, leaseId, lines, paddedHexId } from './go-text.js';
 import { joined, type Output } from './output.js';
 import {
@@ -40,6 +39,7 @@ import {
   Printer,
   type SplitOutput,
 } from './printer.js';
+import { rangeText } from './range-text.js';
 import { hashKvRow, memberRow, snapshotRow, statusRow } from './rows.js';
 
 const ROOT_ROLE = 'root';

@@ -8,10 +8,10 @@ import type { CallOptions, RpcCaller } from '../caller.js';
 import { CallError, CompactedError, RollbackError } from '../errors.js';
 import type { RangeRead } from '../seen-history.js';
 import { WatchClient } from '../watch-client.js';
+import { BATCH_REVISIONS, isRecent, type PastSpan } from '../watch-cost.js';
 import type { OwnedWatchOptions, Watcher, WatchUpdate } from '../watcher.js';
 import { cutResponse } from './cut-response.js';
 import { type EndSignal, endSignalOf, keepsCompactedDeletions } from './releases.js';
-import { BATCH_REVISIONS, isRecent, type PastSpan } from './watch-cost.js';
 
 /** The stream is paused while revisions of this many bytes wait to be taken. */
 const MAX_WAITING_BYTES = 8 * 1024 * 1024;

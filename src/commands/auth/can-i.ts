@@ -1,18 +1,16 @@
 import { keyText } from '../../base/bytes.js';
 import { boolFlag } from '../../base/flags/declaration.js';
-import {
-  ACCESS_KINDS,
-  type Access,
-  type AccessDecision,
-  judge,
-  MAY_EVERYTHING,
-  type RolePermissions,
-} from '../../cli/etcdctl/auth/access.js';
+import { judge, MAY_EVERYTHING, type RolePermissions } from '../../cli/etcdctl/auth/access.js';
 import { type KeyRange, keyRange, type RangeFlags } from '../../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { StateCommand } from '../../cli/frame/bases/state-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import {
+  ACCESS_KINDS,
+  type Access,
+  type AccessDecision,
+} from '../../cli/output/access-decision.js';
 import { STORED_STATE_FLAGS } from '../../cli/sources/stored-state-flags.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { ClusterState } from '../../tools/read/cluster-state/cluster-state.js';

@@ -1,5 +1,5 @@
 import type { Random } from '../../base/platform/random/random.js';
-import { followCost } from '../../member/follow/apply-follow.js';
+import { followCost } from '../../member/apply/apply-follow.js';
 import { splitRequest } from '../../member/follow/request-parts.js';
 import type { LocalMember } from '../../member/local-member.js';
 import { etcdError } from '../../protocol/proto/errors.js';

@@ -9,7 +9,7 @@ import {
 import { boundsOf } from '../../base/range-bounds.js';
 import { CallError } from '../../client/errors.js';
 import type { FeedRange } from '../../client/feed/revision-feed.js';
-import { BATCH_REVISIONS } from '../../client/feed/watch-cost.js';
+import { BATCH_REVISIONS } from '../../client/watch-cost.js';
 import { GrpcCode } from '../../protocol/proto/errors.js';
 import { Event, Event_EventType, KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { SERVICES } from '../../protocol/proto/services.js';

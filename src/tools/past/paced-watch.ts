@@ -1,7 +1,7 @@
 import { pause } from '../../base/platform/time/pause.js';
 import { PastEvents } from '../../client/feed/past-events.js';
 import type { FeedRange } from '../../client/feed/revision-feed.js';
-import { BATCH_REVISIONS } from '../../client/feed/watch-cost.js';
+import { BATCH_REVISIONS } from '../../client/watch-cost.js';
 import type { Event } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { PastAccess } from './past-access.js';
 import { type Sample, sampleOf } from './read-cost.js';

@@ -3,7 +3,7 @@ import type { OperationOptions } from '../../base/operation.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { PastEventsOptions } from '../../client/feed/past-events.js';
 import type { FeedRange } from '../../client/feed/revision-feed.js';
-import type { PastSpan } from '../../client/feed/watch-cost.js';
+import type { PastSpan } from '../../client/watch-cost.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import { type Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { SERVICES } from '../../protocol/proto/services.js';

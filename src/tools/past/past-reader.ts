@@ -6,7 +6,7 @@ import { isNoRoom } from '../../base/platform/files/no-room.js';
 import { temporaryShortage } from '../../base/platform/files/temporary-directory.js';
 import { isRefusedCall, RollbackError } from '../../client/errors.js';
 import { PastEvents } from '../../client/feed/past-events.js';
-import { BATCH_REVISIONS, isRecent } from '../../client/feed/watch-cost.js';
+import { BATCH_REVISIONS, isRecent } from '../../client/watch-cost.js';
 import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
 import { Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { isDatabaseDamage } from '../../storage/offline/database.js';

@@ -3,7 +3,7 @@ import { boundsOf, isWithin } from '../../base/range-bounds.js';
 import { unlessRefused } from '../../client/errors.js';
 import { PastEvents } from '../../client/feed/past-events.js';
 import { EVERY_KEY, type FeedRange } from '../../client/feed/revision-feed.js';
-import { type PastSpan, scannedRevisions } from '../../client/feed/watch-cost.js';
+import { type PastSpan, scannedRevisions } from '../../client/watch-cost.js';
 import { GrpcCode, isEtcdError, RpcError, unlessCompacted } from '../../protocol/proto/errors.js';
 import type { Event } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { SERVICES } from '../../protocol/proto/services.js';

@@ -3,7 +3,7 @@ import type { TimeEvidence, TimeSpan } from '../../base/time-span.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { errorFromReason, errorText } from '../../client/errors.js';
-import { isRecent } from '../../client/feed/watch-cost.js';
+import { isRecent } from '../../client/watch-cost.js';
 import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
 import { TIMES_METHODS } from '../../protocol/proto/times-methods.js';
 import { decodeSpans } from '../../storage/revision-times.js';

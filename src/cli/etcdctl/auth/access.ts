@@ -8,51 +8,13 @@ import { type KeyText, keyText } from '../../../base/bytes.js';
 import { coverage, sharedPrefixLength } from '../../../base/key-coverage.js';
 import type { KeyRange } from '../../../base/key-range-set.js';
 import { type Permission, Permission_Type } from '../../../protocol/proto/gen/authpb/auth.js';
-
-export const ACCESS_KINDS = ['read', 'write'] as const;
-
-export type Access = (typeof ACCESS_KINDS)[number];
-
-/** A permission and the role that has it. */
-export interface Rule {
-  readonly role: string;
-  readonly permission: Permission;
-}
+import type { Access, AccessDecision, Reason, Rule } from '../../output/access-decision.js';
 
 /** The roles of a user with their permissions. */
 export type RolePermissions = readonly {
   readonly role: string;
   readonly permissions: readonly Permission[];
 }[];
-
-/** Why an access is allowed or denied. */
-export type Reason =
-  /** The user has the role root. */
-  | 'root'
-  /** The permissions cover the whole range. */
-  | 'granted'
-  | 'no-roles'
-  | 'no-permissions'
-  /**
-   * The permissions cover the whole range, but some of them allow only the opposite kind of access
-   * (reading instead of writing, or vice versa).
-   */
-  | 'other-access'
-  /** The permissions for this kind of access cover only a part of the range. */
-  | 'partly'
-  /**
-   * No permission for this kind of access covers any part of the range. The nearest permission is
-   * reported.
-   */
-  | 'elsewhere';
-
-/** Whether a user may read or write a range, and why. */
-export interface AccessDecision {
-  readonly allowed: boolean;
-  readonly reason: Reason;
-  /** The permissions that the reason refers to. */
-  readonly rules: readonly Rule[];
-}
 
 /** The verdict for a user with the role root, whose permissions need not be looked at. */
 export const MAY_EVERYTHING: AccessDecision = { allowed: true, reason: 'root', rules: [] };

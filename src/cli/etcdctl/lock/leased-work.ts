@@ -1,12 +1,12 @@
-import { aborted } from '../../base/aborted.js';
-import { nodeClock } from '../../base/platform/time/node-clock.js';
-import type { Client } from '../../client/client.js';
-import { isLostBefore } from '../../client/concurrency/key-loss.js';
-import type { Session as Lease } from '../../client/concurrency/session.js';
-import { deadlineError } from '../../client/errors.js';
-import type { RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { CommandFailure, ExitCode } from '../exit.js';
-import { abortedBySignals, ETCD_SIGNALS } from '../frame/terminal/interruption.js';
+import { aborted } from '../../../base/aborted.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import type { Client } from '../../../client/client.js';
+import { isLostBefore } from '../../../client/concurrency/key-loss.js';
+import type { Session as Lease } from '../../../client/concurrency/session.js';
+import { deadlineError } from '../../../client/errors.js';
+import type { RangeResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { CommandFailure, ExitCode } from '../../exit.js';
+import { abortedBySignals, ETCD_SIGNALS } from '../../frame/terminal/interruption.js';
 
 /**
  * The waiting that `lock` and `elect` share. Both hold a key that is attached to a lease, so any

@@ -15,12 +15,12 @@ import { summaryOf } from '../../protocol/proto/hot/key-value.js';
 import type { Backend, Row } from '../../storage/backend/backend.js';
 import { encodeMainRevision } from '../../storage/mvcc/revision-key.js';
 import type { MvccStore } from '../../storage/mvcc/store.js';
-import { applyDeleteRange } from '../apply/kv/delete-range.js';
-import { applyPut } from '../apply/kv/put.js';
 import type { AuthStore } from '../auth/auth-store.js';
+import type { FollowStore } from '../follow/follow-store.js';
+import { addPart, takeParts } from '../follow/request-parts.js';
 import type { Lessor } from '../lease/lessor.js';
-import type { FollowStore } from './follow-store.js';
-import { addPart, takeParts } from './request-parts.js';
+import { applyDeleteRange } from './kv/delete-range.js';
+import { applyPut } from './kv/put.js';
 
 /**
  * The promotion writes this key, and then deletes it. etcd takes its revision from the last
