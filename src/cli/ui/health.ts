@@ -5,7 +5,7 @@ import { answering, isDown } from '../../tools/doctor/member-state.js';
 import { reportText } from '../../tools/doctor/report.js';
 import { conclude } from '../../tools/doctor/rules/conclude.js';
 import { summaryOf } from '../../tools/doctor/slowness/summary.js';
-import type { ExaminedDatabase } from '../../tools/replay/examination/examine-database.js';
+import { type ExaminedDatabase, faultOf } from '../../tools/replay/examination/examine-database.js';
 import { hexId } from '../output/go-text.js';
 import { incidentsForPage, slowRequestsForPage } from './incidents.js';
 import type { Health, Member } from './page/api.js';
@@ -89,7 +89,8 @@ function healthOfFile(database: ExaminedDatabase | undefined): Health {
       notes: ['There is no database. etcdkit wal verify checks a WAL.'],
     };
   }
-  const { fault, cluster } = database;
+  const { cluster } = database;
+  const fault = faultOf(database);
   const findings = [
     ...(fault === undefined
       ? []

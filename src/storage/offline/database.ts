@@ -139,7 +139,8 @@ export async function openDatabaseFile(fs: Fs, path: string): Promise<Database> 
 
 /**
  * Runs `work` with a database. Afterwards checks that no server wrote to the file meanwhile, and
- * that the hash at the end of a snapshot is correct.
+ * that the hash at the end of a snapshot is correct. The hash costs a pass over the whole file, which
+ * `skipsHash` saves.
  * @throws DatabaseChangedError, SnapshotChecksumError, and any error from {@link openDatabaseFile}
  *   or `work`
  */
@@ -147,11 +148,14 @@ export async function readDatabaseFile<T>(
   fs: Fs,
   path: string,
   work: (database: Database) => Promise<T>,
+  { skipsHash = false } = {},
 ): Promise<T> {
   const database = await openDatabaseFile(fs, path);
   const ended = new AbortController();
   const checkHash =
-    database.kind === 'bbolt' ? startHashCheck(fs, database, ended.signal) : undefined;
+    database.kind === 'bbolt' && !skipsHash
+      ? startHashCheck(fs, database, ended.signal)
+      : undefined;
   try {
     const result = await work(database);
     if (await database.isChanged()) throw new DatabaseChangedError(database.path);

@@ -14,7 +14,7 @@ import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { IMPORT_RECORD_KEY } from '../../../src/storage/import-record.js';
 import { parseSegmentName } from '../../../src/storage/wal/segment-name.js';
 import { appliedIndexOf } from '../../../src/tools/files/database/applied-index.js';
-import { readLogFacts } from '../../../src/tools/files/members/verify-member.js';
+import { readLogFacts } from '../../../src/tools/files/members/log-facts.js';
 import { LogLines } from '../../member/bootstrap/take-over.js';
 import { pick } from '../../sim/profile.js';
 import { type AgedServer, agedDirectory, copyAged } from '../../support/aged/aged-directory.js';

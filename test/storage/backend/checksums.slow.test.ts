@@ -16,7 +16,7 @@ import { allocateValue } from '../../../src/storage/backend/row-checksum.js';
 import { SCRUB_REST_MILLIS, SCRUB_STEP_MILLIS } from '../../../src/storage/backend/scrub.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
 import { scanLeaves } from '../../../src/tools/files/database/scan-keys.js';
-import { verifyFile } from '../../../src/tools/files/database/verify-file.js';
+import { verifyFile } from '../../../src/tools/replay/examination/file-verdict.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';

@@ -57,7 +57,10 @@ export interface SnapshotDestination {
 
 export type RestoreDestination = OneMember | AllMembers | SnapshotDestination;
 
-export interface RestoreOptions extends Omit<DirectoryOptions, 'path' | 'isDisposable' | 'signal'> {
+export interface RestoreOptions
+  extends Omit<DirectoryOptions, 'path' | 'isDisposable' | 'signal' | 'verify'> {
+  /** Whether the log and the database of a new directory are compared afterwards. */
+  readonly verifies?: boolean | undefined;
   /**
    * Runs the step that creates data directories, and gives it an abort signal. Only that step has
    * to undo its work, so during the others the caller may end the process at once.
@@ -100,7 +103,11 @@ export async function restore(
   const target =
     destination.kind === 'member' ? await withRecordedMembers(input, destination) : undefined;
   const bumpRevision = await bumpOf(input, target?.member, given);
-  const options = { ...given, bumpRevision };
+  const verify = async (member: MemberTarget): Promise<void> => {
+    const { verifyDirectory } = await import('./verify-directory.js');
+    await verifyDirectory(member, given.logger);
+  };
+  const options = { ...given, bumpRevision, verify: given.verifies ? verify : undefined };
   const result = { bumpRevision, shortfalls: shortfallsOf(backup) };
   if (backup !== undefined) await prepareBackup(backup, options);
 

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
 import { BackupDamage } from '../../archives/damage.js';
-import { damagePhrase } from '../../files/database/verify-file.js';
+import { damagePhrase } from '../../replay/examination/file-verdict.js';
 import { manifestFile } from '../../stores/file-names.js';
 import type { BackupStore } from '../../stores/store.js';
 import { readManifest, writeManifest } from '../catalog.js';

@@ -12,6 +12,13 @@ export class UnknownStorageVersionError extends Error {
     super(`version "${stored}" is not supported`);
     this.stored = stored;
   }
+
+  /** Whether a later release may have stored the text. Any other text is damage. */
+  get isOfLaterRelease(): boolean {
+    const [major = 0, minor = 0] =
+      /^(\d+)\.(\d+)\.\d+$/.exec(this.stored)?.slice(1).map(Number) ?? [];
+    return major > 3 || (major === 3 && minor > 7);
+  }
 }
 
 /** The oldest version that can be recognized. */

@@ -14,8 +14,9 @@ import { decodeRow } from './decode-row.js';
 import { scanLeaves } from './scan-keys.js';
 
 /*
- * The check behind `db verify`. It finds the first damage in a database file or a snapshot, and can
- * then work out how much of the file is still readable.
+ * Finds the first damaged page or row in a database file or a snapshot, and can then work out how
+ * much of the file is still readable. A file can be damaged although all of it is readable, so a
+ * command that judges one asks `replay/examination/file-verdict.ts`.
  */
 
 /** The location of the first damage. */
@@ -64,17 +65,6 @@ export type VerifiedFile = FileCheck<{ readonly salvage: Salvage }>;
 export type VerifyProgress = (read: number, total: number) => void;
 
 /**
- * Like {@link checkFile}. If the file is damaged, also finds out which parts are still readable.
- */
-export async function verifyFile(
-  fs: Fs,
-  path: string,
-  onProgress?: VerifyProgress,
-): Promise<VerifiedFile> {
-  return withReadableParts(fs, path, await checkFile(fs, path, onProgress));
-}
-
-/**
  * Checks every page and row up to the first damage and, for a snapshot, the hash at its end.
  * @throws DatabaseNotFoundError, DatabaseChangedError, ErrnoException
  */
@@ -97,15 +87,7 @@ export async function checkFile(
   }
 }
 
-/**
- * Checks a database like {@link checkFile}. Returns a phrase such as `is damaged: ...`, or
- * undefined if the database is sound.
- */
-export async function damagePhrase(fs: Fs, path: string): Promise<string | undefined> {
-  return damageText(await checkFile(fs, path));
-}
-
-/** Like {@link damagePhrase}, for a file that has already been checked. */
+/** Returns a phrase such as `is damaged: ...`, or undefined if all pages and rows are sound. */
 export function damageText(verdict: FileCheck): string | undefined {
   if (verdict.isSound) return undefined;
   const { offset, reason } = verdict.damage;

@@ -19,7 +19,7 @@ import {
   UnknownStorageVersionError,
 } from '../database/storage-version.js';
 import { type MemberDatabase, memberDatabase } from './defragment.js';
-import { type LogFacts, readLogFacts } from './verify-member.js';
+import { type LogFacts, readLogFacts } from './log-facts.js';
 
 /**
  * The name of the temporary copy. It begins with `db.tmp` because a server removes such files when

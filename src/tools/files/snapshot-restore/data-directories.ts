@@ -13,7 +13,6 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError, type ToolErrorKind } from '../../../base/tool-error.js';
 import { planCluster } from '../../../member/bootstrap/new-member.js';
 import { parseInitialCluster, parseUrlList } from '../../../protocol/net/urls.js';
-import { verifyMember } from '../members/verify-member.js';
 import {
   BboltError,
   RestoreError,
@@ -47,8 +46,8 @@ export interface DirectoryOptions
    * The value of `--initial-cluster-token`, which goes into the ids of the new cluster and members.
    */
   readonly token: string;
-  /** Whether the log and the database of a new directory are compared afterwards. */
-  readonly verifies?: boolean | undefined;
+  /** Checks each new directory. If it throws, the restore fails. */
+  readonly verify?: ((member: MemberTarget) => Promise<void>) | undefined;
 }
 
 /** A member and its new data directory. */
@@ -96,7 +95,7 @@ export async function restoreMember(
   ).catch((error: unknown) => {
     throw restoreError(error);
   });
-  if (options.verifies) await verify(member, options);
+  await options.verify?.(member);
 }
 
 /**
@@ -151,19 +150,6 @@ export function restoreError(cause: unknown): unknown {
   }
   if (!isSystemError(cause)) return cause;
   return failed(fileErrorText(cause.syscall ?? 'restore', cause.path ?? '', cause));
-}
-
-/** Checks that the log and the database of a restored directory are consistent. */
-async function verify(member: MemberTarget, { logger }: DirectoryOptions): Promise<void> {
-  const fields = { 'data-dir': member.directory };
-  logger.info('verification of persisted state', fields);
-  const { problems } = await verifyMember(nodeFs, member.directory, member.walDirectory ?? '');
-  if (problems.length > 0) {
-    const error = problems.join('; ');
-    logger.error('verification of persisted state failed', { ...fields, error });
-    throw new ToolError('failed', error);
-  }
-  logger.info('verification of persisted state successful', fields);
 }
 
 /**

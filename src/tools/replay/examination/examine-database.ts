@@ -8,11 +8,18 @@ import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { BUCKETS } from '../../../storage/backend/backend.js';
 import type { ImportRecord, RecordedMismatch } from '../../../storage/import-record.js';
-import { type Database, isLmdbFile, type Row, rowsOf } from '../../../storage/offline/database.js';
+import {
+  type Database,
+  isLmdbFile,
+  type Row,
+  readDatabaseFile,
+  rowsOf,
+} from '../../../storage/offline/database.js';
 import { termAt } from '../../../storage/offline/log-coverage.js';
 import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { DatabaseRowError } from '../../../storage/offline/row-error.js';
-import { readDatabase } from '../../files/database/database.js';
+import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
+import { withDatabase } from '../../files/database/database.js';
 import { decodeRow } from '../../files/database/decode-row.js';
 import { isBucketName } from '../../files/database/scan-keys.js';
 import {
@@ -24,7 +31,7 @@ import { checkFile, damageText, type FileCheck } from '../../files/database/veri
 import { isMemberFileError } from '../../files/members/member-file-error.js';
 
 /*
- * Examines one database file of a member, for `doctor`, `verify` and `salvage`: whether its pages
+ * Examines one database file, for `doctor`, `salvage` and all commands that verify: whether its pages
  * and rows can be read, which entries of the log it has, and whether it agrees with that log.
  * Damage is part of the result here, and is not thrown.
  */
@@ -39,7 +46,7 @@ interface DatabasePosition {
   /** Such as `3.7`; empty if unknown. */
   readonly storageVersion: string;
   /** Why no known release can use the storage version. */
-  readonly versionFault: string | undefined;
+  readonly versionError: UnknownStorageVersionError | undefined;
 }
 
 /** What a database says about its cluster. */
@@ -81,13 +88,22 @@ export async function examineDatabase(
   onProgress?: Progress,
 ): Promise<ExaminedDatabase> {
   const verdict = await attempt(() => checkFile(fs, path, onProgress));
+  if (!(verdict instanceof Error)) return withCheck(fs, path, verdict);
+  return { ...(await glanceAtDatabase(fs, path)), fault: `cannot be read: ${verdict.message}` };
+}
+
+/** Completes the examination of a file whose pages and rows have been checked. */
+export async function withCheck(
+  fs: Fs,
+  path: string,
+  verdict: FileCheck,
+): Promise<ExaminedDatabase> {
   const glanced = await glanceAtDatabase(fs, path);
-  if (verdict instanceof Error) return { ...glanced, fault: `cannot be read: ${verdict.message}` };
   if (!verdict.isSound) return { ...glanced, verdict, fault: damageText(verdict) };
   // All pages are readable, but a changed byte in a name makes a row or a bucket seem absent. That
   // shows as keys without an applied index, or as an unknown bucket in place of a known one.
   const { buckets, revision } = verdict.checked;
-  if (revision > 1 && glanced.position?.appliedIndex === 0) {
+  if (revision > 1 && (await hasLostIndex(fs, glanced))) {
     const fault = 'is damaged: it has keys, but does not record which entries it has applied';
     return { ...glanced, verdict, fault, position: undefined };
   }
@@ -98,10 +114,24 @@ export async function examineDatabase(
   return { ...glanced, verdict, fault: fault ?? glanced.fault };
 }
 
+/**
+ * Whether a database with keys lacks an applied index that it must have had. etcd 3.4 stores none
+ * before its first key. If stored changes or a bump are added to such a snapshot, the new one has
+ * keys, and at most the marks of a compaction in the bucket `meta`. A member's own file never has.
+ */
+async function hasLostIndex(fs: Fs, { path, position }: ExaminedDatabase): Promise<boolean> {
+  if (position?.appliedIndex !== 0) return false;
+  if (!hasTrailingHash((await fs.stat(path))?.size ?? 0)) return true;
+  const meta = await withDatabase(fs, path, (database) => rowsOf(database, 'meta'));
+  return meta.some((row) => decodeRow(path, 'meta', row).kind !== 'revision');
+}
+
 /** Like {@link examineDatabase}, but reads only a few small buckets. */
 export async function glanceAtDatabase(fs: Fs, path: string): Promise<ExaminedDatabase> {
-  const position = await attempt(() => readDatabase(fs, path, positionOf));
-  const cluster = await attempt(() => readDatabase(fs, path, clusterOf));
+  const read = <T>(work: (database: Database) => Promise<T>) =>
+    attempt(() => readDatabaseFile(fs, path, work, { skipsHash: true }));
+  const position = await read(positionOf);
+  const cluster = await read(clusterOf);
   const imported = await attempt(() => importOf(fs, path));
   const failure = [position, cluster].find((each) => each instanceof Error);
   return {
@@ -128,10 +158,22 @@ export async function withAgreement(
   log: EntryLog | undefined,
 ): Promise<ExaminedDatabase> {
   const { path, fault, position } = examined;
-  if (fault !== undefined || position === undefined || position.versionFault) return examined;
+  if (fault !== undefined || position === undefined || position.versionError) return examined;
   const agreement = await agreementOf({ fs, path }, position, log);
   const found = agreement.fault && `is damaged: ${agreement.fault}`;
   return { ...examined, agreement, fault: found ?? recordedFault(examined) };
+}
+
+/**
+ * Returns the verdict on a file as a phrase such as `is damaged: ...`, or undefined if it is sound.
+ * The file of a later release is sound, although no known server starts on it.
+ */
+export function faultOf(database: ExaminedDatabase): string | undefined {
+  const version = database.position?.versionError;
+  const garbled =
+    version?.isOfLaterRelease === false ? `is damaged: ${version.message}` : undefined;
+  // A record holds even if the database is not compared with a log, as that of a running member.
+  return database.fault ?? recordedFault(database) ?? garbled;
 }
 
 export function recordedFault({ recordedMismatch }: ExaminedDatabase): string | undefined {
@@ -202,10 +244,10 @@ async function positionOf(database: Database): Promise<DatabasePosition> {
   const place = { kind, appliedIndex: numberOf('consistent_index'), term: numberOf('term') };
   try {
     const storageVersion = (await storageVersionOf(database)) ?? '';
-    return { ...place, storageVersion, versionFault: undefined };
+    return { ...place, storageVersion, versionError: undefined };
   } catch (error) {
     if (!(error instanceof UnknownStorageVersionError)) throw error;
-    return { ...place, storageVersion: '', versionFault: error.message };
+    return { ...place, storageVersion: '', versionError: error };
   }
 }
 

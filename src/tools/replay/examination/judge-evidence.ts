@@ -12,7 +12,7 @@ import type { LogOutline } from '../../../storage/offline/log-outline.js';
 import { snapshotIndexOf } from '../../files/members/outdated-database.js';
 import type { LogVerdict } from '../../wal/verify-log.js';
 import type { MemberEvidence } from './evidence.js';
-import { recordedFault } from './examine-database.js';
+import { faultOf } from './examine-database.js';
 import type { Finding } from './finding.js';
 import { receivedIndexOf } from './member-files.js';
 
@@ -126,10 +126,11 @@ function unfinishedRecovery({ recovery }: MemberEvidence): Finding[] {
 function databaseFaults({ database, isDatabaseForeign }: MemberEvidence): Finding[] {
   if (database === undefined) return [];
   const { path, position } = database;
-  // The database of a running member is not compared with its log, but its record holds.
-  const fault = database.fault ?? recordedFault(database);
+  const fault = faultOf(database);
   const foreign = `the database ${path} belongs to another cluster: it has none of the members that the log names`;
-  const version = position?.versionFault;
+  const version = position?.versionError?.isOfLaterRelease
+    ? position.versionError.message
+    : undefined;
   return [
     ...(version === undefined
       ? []

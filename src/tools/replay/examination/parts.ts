@@ -1,14 +1,11 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { snapDirectoryOf } from '../../../storage/offline/log-directory.js';
 import { databasePath } from '../../files/database/database.js';
-import {
-  type VerifiedFile,
-  verifyFile,
-  withReadableParts,
-} from '../../files/database/verify-file.js';
+import { type VerifiedFile, withReadableParts } from '../../files/database/verify-file.js';
 import { inspectLog, type LogVerdict } from '../../wal/verify-log.js';
 import type { Progress } from './examine-database.js';
 import { examineMember } from './examine-member.js';
+import { damagedAsWhole, verifyFile } from './file-verdict.js';
 import { type Finding, isOfDatabase, problemsIn } from './finding.js';
 import { memberFiles } from './member-files.js';
 
@@ -82,6 +79,5 @@ export async function examineDatabaseAt(
   const misfit = all.find(isOfDatabase);
   if (!verdict.isSound || misfit === undefined) return { file, verdict, others };
   const reason = misfit.text.replace(`the database ${file} `, 'it ');
-  const damage = { offset: undefined, page: undefined, row: undefined, reason };
-  return { file, verdict: await withReadableParts(fs, file, { isSound: false, damage }), others };
+  return { file, verdict: await withReadableParts(fs, file, damagedAsWhole(reason)), others };
 }

@@ -33,6 +33,9 @@ export class DatabaseDamageFound extends Error {
   }
 }
 
+/** An error that represents the problems found by the examination of a member. */
+export class ProblemsFound extends Error {}
+
 /**
  * Limit of the CPU time for an operation on these small files, in milliseconds. A busy machine or a
  * slow disk does not count towards it.
@@ -67,8 +70,10 @@ function kindOf(error: unknown): string | undefined {
   }
   if (error instanceof DatabaseDamageFound) {
     const { offset, reason } = error.damage;
-    return offset !== undefined || reason.includes('sha256') ? 'damage found' : undefined;
+    const isOfWholeFile = reason.includes('sha256') || reason.startsWith('it is damaged: ');
+    return offset !== undefined || isOfWholeFile ? 'damage found' : undefined;
   }
+  if (error instanceof ProblemsFound) return 'problems found';
   if (error instanceof DatabaseRowError) return isPlace(error) ? error.name : undefined;
   // A hash covers the whole file, so this error names no location.
   if (error instanceof SnapshotChecksumError) return error.name;

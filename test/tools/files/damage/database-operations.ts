@@ -6,7 +6,6 @@ import { readDatabase } from '../../../../src/tools/files/database/database.js';
 import { decodeRow } from '../../../../src/tools/files/database/decode-row.js';
 import { fileHash } from '../../../../src/tools/files/database/file-hash.js';
 import { scanLeaves } from '../../../../src/tools/files/database/scan-keys.js';
-import { verifyFile } from '../../../../src/tools/files/database/verify-file.js';
 import { diskUsage } from '../../../../src/tools/files/keys/disk-usage.js';
 import { fileHashKv } from '../../../../src/tools/files/keys/file-hash-kv.js';
 import { liveEntries } from '../../../../src/tools/files/keys/live-entries.js';
@@ -15,6 +14,7 @@ import {
   restoreSnapshot,
 } from '../../../../src/tools/files/snapshot-restore/snapshot-restore.js';
 import { snapshotStatus } from '../../../../src/tools/files/snapshots/snapshot-status.js';
+import { verifyFile } from '../../../../src/tools/replay/examination/file-verdict.js';
 import { putFile } from '../../../storage/wal/support.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { bboltImage, keyRow } from '../support.js';

@@ -6,11 +6,12 @@ import { LMDB_FILE_NAME } from '../../../../src/storage/backend/lmdb.js';
 import { readWal } from '../../../../src/storage/wal/reader.js';
 import { fileHash } from '../../../../src/tools/files/database/file-hash.js';
 import { defragmentDataDirectory } from '../../../../src/tools/files/members/defragment.js';
-import { verifyMember } from '../../../../src/tools/files/members/verify-member.js';
+import { examineMember } from '../../../../src/tools/replay/examination/examine-member.js';
+import { problemsIn } from '../../../../src/tools/replay/examination/finding.js';
 import { SEED } from '../../../support/scale.js';
 import { seededRandom } from '../../../support/seeded-random.js';
 import { tempDir } from '../../../support/temp-dir.js';
-import type { Answer } from './answers.js';
+import { type Answer, ProblemsFound } from './answers.js';
 import { filesFor } from './budget.js';
 import { damage } from './damage.js';
 import {
@@ -38,6 +39,13 @@ async function databaseFile(bytes: Buffer, path: string): Promise<Files> {
 const defragment: DirectoryOperation = async (data) => {
   await defragmentDataDirectory(data, { lockTimeoutMillis: 1000 });
   return fileHash(nodeFs, data);
+};
+
+const verify: DirectoryOperation = async (dataDirectory) => {
+  const { database, findings } = await examineMember(nodeFs, { dataDirectory });
+  const [problem] = problemsIn(findings);
+  if (problem !== undefined) throw new ProblemsFound(problem.text);
+  return database?.position;
 };
 
 interface Case {
@@ -89,7 +97,7 @@ const CASES: readonly Case[] = [
     name: 'verify',
     files: () => ourDirectory(),
     damaged: /lmdb$|wal$/,
-    operation: async (data) => (await verifyMember(nodeFs, data, '')).backend,
+    operation: verify,
     share: 0.01,
   },
   {

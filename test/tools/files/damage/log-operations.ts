@@ -7,7 +7,7 @@ import {
   WAL_BEGINNING,
   type WalContents,
 } from '../../../../src/storage/wal/reader.js';
-import { readLogFacts } from '../../../../src/tools/files/members/verify-member.js';
+import { readLogFacts } from '../../../../src/tools/files/members/log-facts.js';
 import { decodeEntryContent } from '../../../../src/tools/wal/decode-entry.js';
 import { limitsOf } from '../../../../src/tools/wal/log-limits.js';
 import { openLog } from '../../../../src/tools/wal/open-log.js';
@@ -28,10 +28,7 @@ export const READING_OPERATIONS: Readonly<Record<string, LogOperation>> = {
   'dump-logs': dump,
   'wal verify': inspect,
   'newest snapshot': async (fs) => (await validSnapshots(fs, WAL_DIRECTORY)).at(-1) ?? null,
-  verify: async (fs) => {
-    const { hardState, snapshotIndex, lastIndex } = await readLogFacts(fs, WAL_DIRECTORY);
-    return { hardState, snapshotIndex, lastIndex };
-  },
+  migrate: (fs) => readLogFacts(fs, WAL_DIRECTORY),
 };
 
 /** Returns a summary of what `dump-logs` prints. */

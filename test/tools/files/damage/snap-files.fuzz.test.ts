@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { Fs } from '../../../../src/base/platform/files/fs.js';
 import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
+import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { decodeSnapshotFile } from '../../../../src/storage/snap/snapshot-file.js';
-import { verifyMember } from '../../../../src/tools/files/members/verify-member.js';
+import { examineMember } from '../../../../src/tools/replay/examination/examine-member.js';
 import { inspectLog } from '../../../../src/tools/wal/verify-log.js';
 import { fileBytes, putFile } from '../../../storage/wal/support.js';
 import { hasRealEtcd } from '../../../support/real-etcd.js';
@@ -66,9 +67,11 @@ const READING: Readonly<Record<string, Operation>> = {
     expects: 'error',
   },
   verify: {
-    run: reading(async (fs) => {
-      const { log, backend, problems } = await verifyMember(fs, '/', '');
-      return { log, backend, problems };
+    run: working(async (dataDirectory) => {
+      const { log, database } = await examineMember(nodeFs, { dataDirectory, isOfLog: true });
+      if (log instanceof Error) throw log;
+      const { hardState, lastIndex, snapshots } = log.outline;
+      return { hardState, lastIndex, snapshots, position: database?.position };
     }),
     expects: 'same',
   },

@@ -9,7 +9,7 @@ import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import DbVerify from '../../../../src/commands/db/verify.js';
 import VerifyCommand from '../../../../src/commands/verify.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../../src/storage/backend/lmdb.js';
-import { verifyFile } from '../../../../src/tools/files/database/verify-file.js';
+import { verifyFile } from '../../../../src/tools/replay/examination/file-verdict.js';
 import { FIXTURES } from '../../../support/fixtures.js';
 import { unpackRealEtcd } from '../../../support/recorded-directory.js';
 import { runCommand } from '../../../support/run-command.js';
@@ -23,6 +23,8 @@ const PAGE = 4096;
 const rows = Array.from({ length: 2000 }, (_, index) =>
   keyRow({ main: index + 2, key: `key-${index % 300}`, value: 'x'.repeat(50 + (index % 90)) }),
 );
+
+const APPLIED = [Buffer.from('consistent_index'), Buffer.from('0000000000000bb8', 'hex')] as const;
 
 /**
  * For a valid file, returns `sound` followed by its hash. For a damaged file, returns where the
@@ -58,12 +60,13 @@ async function ownFile(): Promise<{ directory: string; path: string }> {
   for (const [key, value] of rows) backend.put('key', key, value);
   const [key, large] = keyRow({ main: 3000, key: 'large', value: 'y'.repeat(30_000) });
   backend.put('key', key, large);
+  backend.put('meta', ...APPLIED);
   await backend.close();
   return { directory, path: join(directory, LMDB_FILE_NAME) };
 }
 
 describe('the check of a bbolt file', () => {
-  const sound = bboltImage({ key: rows, meta: [] });
+  const sound = bboltImage({ key: rows, meta: [APPLIED] });
 
   it('accepts a valid file', async () => {
     const verdict = await verifyFile(await withFile(sound), '/db');
@@ -161,7 +164,7 @@ describe('the check of files written by a real etcd', () => {
     expect(await outcome(snapshot)).toMatch(/^sound/);
     const directory = await tempDir();
     const data = unpackRealEtcd(version.slice(1), directory);
-    expect((await verifyFile(nodeFs, data)).isSound).toBe(true);
+    expect((await verifyFile(nodeFs, join(data, 'member/snap/db'))).isSound).toBe(true);
     const { stdout, exitCode } = await runCommand(VerifyCommand, ['--data-dir', data]);
     expect(stdout).toMatch(/\nthe log and the database are consistent\n$/);
     expect(exitCode).toBe(0);
