@@ -1,12 +1,13 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { parseGoInt } from '../base/flags/flag-values.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
+import { compareReleases, type Release } from '../base/release.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { consoleLine, ToolLogger } from '../cli/frame/terminal/tool-log.js';
-import { migrateDataDirectory, type TargetVersion } from '../tools/files/members/migrate.js';
+import { migrateDataDirectory } from '../tools/files/members/migrate.js';
 
 const FLAGS = {
   'data-dir': valueFlag('string', '', 'data directory of a stopped member'),
@@ -60,8 +61,11 @@ export default class Migrate extends DatabaseCommand<typeof FLAGS> {
   }
 }
 
-/** @throws CommandFailure */
-function targetVersion(text: string): TargetVersion {
+/**
+ * Reads the numbers as etcdutl does, for the sake of its error texts.
+ * @throws CommandFailure
+ */
+function targetVersion(text: string): Release {
   const parts = text.split('.');
   if (parts.length !== 2) {
     throw badArguments(`wrong target version format, expected "X.Y", got "${text}"`);
@@ -74,7 +78,7 @@ function targetVersion(text: string): TargetVersion {
     }
   });
   const target = { major, minor };
-  if (major < 3 || (major === 3 && minor < 5)) {
+  if (compareReleases(target, { major: 3, minor: 5 }) < 0) {
     throw badArguments(`target version "${major}.${minor}" not supported. Minimal "3.5"`);
   }
   return target;

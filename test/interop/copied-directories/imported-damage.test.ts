@@ -103,7 +103,7 @@ class Migration {
       await writeFile(path, text.replaceAll(value, value.replace('value', 'valve')), 'latin1');
       return;
     }
-    const index = Number(await appliedIndexOf(nodeFs, path));
+    const index = await appliedIndexOf(nodeFs, path);
     await writeFile(path, stale);
     await setStoredIndex(path, index);
   }

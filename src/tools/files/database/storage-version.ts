@@ -1,4 +1,7 @@
-import { type Database, findBucket } from '../../../storage/offline/database.js';
+import { isAtLeast, parseRelease, shortVersion } from '../../../base/release.js';
+import { META } from '../../../storage/mvcc/meta-rows.js';
+import type { Database } from '../../../storage/offline/database.js';
+import { openMeta } from '../../../storage/offline/meta-reader.js';
 
 /**
  * Thrown if no etcd release up to 3.7 knows the stored version. The message is the same as in etcd.
@@ -15,16 +18,12 @@ export class UnknownStorageVersionError extends Error {
 
   /** Whether a later release may have stored the text. Any other text is damage. */
   get isOfLaterRelease(): boolean {
-    const [major = 0, minor = 0] =
-      /^(\d+)\.(\d+)\.\d+$/.exec(this.stored)?.slice(1).map(Number) ?? [];
-    return major > 3 || (major === 3 && minor > 7);
+    return isSchemaVersion(this.stored) && isAtLeast(this.stored, '3.8');
   }
 }
 
 /** The oldest version that can be recognized. */
 const OLDEST_STORAGE_VERSION = '3.5';
-export const STORAGE_VERSION_KEY = Buffer.from('storageVersion');
-const TERM_KEY = Buffer.from('term');
 
 /**
  * Returns the schema version of a database, such as `3.6`. Returns undefined if neither a version
@@ -33,19 +32,24 @@ const TERM_KEY = Buffer.from('term');
  * @throws UnknownStorageVersionError
  */
 export async function storageVersionOf(database: Database): Promise<string | undefined> {
-  const meta = await findBucket(database, 'meta');
-  const stored = await meta?.get(STORAGE_VERSION_KEY);
+  const meta = await openMeta(database);
+  const stored = await meta.bytes(META.storageVersion);
   if (stored === undefined) {
-    const term = await meta?.get(TERM_KEY);
+    const term = await meta.bytes(META.term);
     const hasTerm = term?.some((byte) => byte !== 0) === true;
     return hasTerm ? OLDEST_STORAGE_VERSION : undefined;
   }
   const text = stored.toString('latin1');
-  const version = /^(\d+\.\d+)\.\d+$/.exec(text)?.[1];
-  if (version === undefined || !isKnownStorageVersion(version)) {
+  const version = shortVersion(text);
+  if (!isSchemaVersion(text) || !isKnownStorageVersion(version)) {
     throw new UnknownStorageVersionError(text);
   }
   return version;
+}
+
+/** Whether a text has three numbers, and no suffix. */
+function isSchemaVersion(text: string): boolean {
+  return text === `${shortVersion(text)}.${parseRelease(text)?.patch}`;
 }
 
 /** Returns whether this version can be the source or the target of a migration. */

@@ -1,5 +1,6 @@
 import { silentLogger } from '../../../base/logger.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { compareVersions } from '../../../base/release.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { InternalRaftRequest } from '../../../protocol/proto/gen/etcdserverpb/raft_internal.js';
 import { fieldOf } from '../../../protocol/proto/message-table.js';
@@ -56,7 +57,10 @@ export async function readLogFacts(fs: Fs, directory: string): Promise<LogFacts>
   const committed = snapshots.filter((index) => index <= commit);
   const snapshotIndex = committed.reduce((left, right) => Math.max(left, right), 0);
   const needed = demands.filter(({ index }) => index > snapshotIndex).map(({ version }) => version);
-  const neededVersion = ['3.5.0', ...needed].sort().at(-1) ?? '';
+  const neededVersion = needed.reduce(
+    (newest, each) => (compareVersions(each, newest) > 0 ? each : newest),
+    '3.5.0',
+  );
   return { snapshotIndex, neededVersion };
 }
 

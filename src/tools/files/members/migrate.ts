@@ -6,15 +6,22 @@ import { publishFile, removeIfPresent } from '../../../base/platform/files/whole
 import { acquireDirectoryLock } from '../../../base/platform/locks/directory-lock.js';
 import { lockFile } from '../../../base/platform/locks/file-lock.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
+import {
+  compareVersions,
+  minorOf,
+  type Release,
+  seriesText,
+  versionText,
+} from '../../../base/release.js';
 import { LmdbBackend } from '../../../storage/backend/lmdb.js';
 import { streamBboltFile } from '../../../storage/bbolt/stream-file.js';
+import { META } from '../../../storage/mvcc/meta-rows.js';
 import type { Database, DatabaseBucket, Row } from '../../../storage/offline/database.js';
 import { WalError } from '../../../storage/wal/wal-error.js';
 import { checkDatabase } from '../database/check-database.js';
 import { readDatabase } from '../database/database.js';
 import {
   isKnownStorageVersion,
-  STORAGE_VERSION_KEY,
   storageVersionOf,
   UnknownStorageVersionError,
 } from '../database/storage-version.js';
@@ -27,14 +34,8 @@ import { type LogFacts, readLogFacts } from './log-facts.js';
  */
 const COPY_NAME = 'db.tmp.migrate';
 
-/** A version of the storage schema. */
-export interface TargetVersion {
-  readonly major: number;
-  readonly minor: number;
-}
-
 export interface MigrateOptions {
-  readonly target: TargetVersion;
+  readonly target: Release;
   /** Whether to set the version even if the data cannot be migrated. */
   readonly force: boolean;
   readonly logger: Logger;
@@ -78,7 +79,7 @@ async function migrate(
   { target, force, logger, clock }: MigrateOptions,
 ): Promise<void> {
   const current = await currentVersion(place, logger);
-  if (current === versionText(target)) {
+  if (current === seriesText(target)) {
     logger.info('storage version up-to-date', { 'storage-version': current });
     return;
   }
@@ -87,13 +88,13 @@ async function migrate(
   await setStorageVersion(place, storedVersion(target), clock);
   if (problem === undefined) {
     for (const step of stepsTo(current, target)) {
-      logger.info('updated storage version', { 'new-storage-version': `${versionText(step)}.0` });
+      logger.info('updated storage version', { 'new-storage-version': versionText(step) });
     }
     return;
   }
   logger.info('normal migrate failed, trying with force', { error: problem });
   if (storedVersion(target) === undefined) logger.warn('forcefully cleared storage version');
-  else logger.warn('forcefully set storage version', { 'storage-version': versionText(target) });
+  else logger.warn('forcefully set storage version', { 'storage-version': seriesText(target) });
 }
 
 async function logFacts(walDirectory: string): Promise<LogFacts> {
@@ -122,13 +123,12 @@ async function currentVersion({ path }: MemberDatabase, logger: Logger): Promise
 }
 
 /** Returns etcd's error message if the data cannot be migrated, otherwise undefined. */
-function planProblem(current: string, target: TargetVersion, log: LogFacts): string | undefined {
-  const targetText = versionText(target);
-  for (const version of [current, targetText]) {
-    if (isKnownStorageVersion(version)) continue;
-    const full = version.split('.').length === 2 ? `${version}.0` : version;
-    return `cannot create migration plan: version "${full}" is not supported`;
-  }
+function planProblem(current: string, target: Release, log: LogFacts): string | undefined {
+  const targetText = seriesText(target);
+  const unsupported = (version: string) =>
+    `cannot create migration plan: version "${version}" is not supported`;
+  if (!isKnownStorageVersion(current)) return unsupported(current);
+  if (!isKnownStorageVersion(targetText)) return unsupported(versionText(target));
   const { neededVersion } = log;
   const isDowngrade = compareVersions(targetText, current) < 0;
   if (isDowngrade && compareVersions(neededVersion, targetText) > 0) {
@@ -141,9 +141,9 @@ function planProblem(current: string, target: TargetVersion, log: LogFacts): str
  * Returns each minor version after the current one, up to and including the target. The major
  * version must not change.
  */
-function stepsTo(current: string, target: TargetVersion): TargetVersion[] {
-  const steps: TargetVersion[] = [];
-  let minor = Number(current.split('.')[1]);
+function stepsTo(current: string, target: Release): Release[] {
+  const steps: Release[] = [];
+  let minor = minorOf(current);
   while (minor !== target.minor) {
     minor += minor < target.minor ? 1 : -1;
     steps.push({ major: target.major, minor });
@@ -152,18 +152,9 @@ function stepsTo(current: string, target: TargetVersion): TargetVersion[] {
 }
 
 /** Returns the stored form of a version. Releases before 3.6 store no version. */
-function storedVersion(target: TargetVersion): string | undefined {
+function storedVersion(target: Release): string | undefined {
   const isStored = target.major > 3 || target.minor >= 6;
-  return isStored ? `${versionText(target)}.0` : undefined;
-}
-
-function versionText({ major, minor }: TargetVersion): string {
-  return `${major}.${minor}`;
-}
-
-function compareVersions(left: string, right: string): number {
-  const [a, b] = [left, right].map((text) => text.split('.').map(Number));
-  return (a?.[0] ?? 0) - (b?.[0] ?? 0) || (a?.[1] ?? 0) - (b?.[1] ?? 0);
+  return isStored ? versionText(target) : undefined;
 }
 
 async function setStorageVersion(
@@ -175,8 +166,8 @@ async function setStorageVersion(
   await keepingOwner(place.snap, async () => {
     const backend = await LmdbBackend.open({ directory: place.snap, clock, checkWholeFile: true });
     try {
-      if (version === undefined) backend.delete('meta', STORAGE_VERSION_KEY);
-      else backend.put('meta', STORAGE_VERSION_KEY, Buffer.from(version));
+      if (version === undefined) backend.delete('meta', META.storageVersion.key);
+      else backend.put('meta', META.storageVersion.key, Buffer.from(version));
       await backend.commit();
     } finally {
       await backend.close();
@@ -220,9 +211,9 @@ async function* changedBuckets(
       continue;
     }
     const changed: Row[] =
-      version === undefined ? [] : [[STORAGE_VERSION_KEY, Buffer.from(version)]];
+      version === undefined ? [] : [[META.storageVersion.key, Buffer.from(version)]];
     for await (const rows of bucket.rows()) {
-      changed.push(...rows.filter(([key]) => !key.equals(STORAGE_VERSION_KEY)));
+      changed.push(...rows.filter(([key]) => !key.equals(META.storageVersion.key)));
     }
     changed.sort(([a], [b]) => a.compare(b));
     yield {

@@ -8,6 +8,7 @@ import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { BUCKETS } from '../../../storage/backend/backend.js';
 import type { ImportRecord, RecordedMismatch } from '../../../storage/import-record.js';
+import { META } from '../../../storage/mvcc/meta-rows.js';
 import {
   type Database,
   isLmdbFile,
@@ -17,6 +18,7 @@ import {
 } from '../../../storage/offline/database.js';
 import { termAt } from '../../../storage/offline/log-coverage.js';
 import type { EntryLog } from '../../../storage/offline/merged-log.js';
+import { MetaReader } from '../../../storage/offline/meta-reader.js';
 import { DatabaseRowError } from '../../../storage/offline/row-error.js';
 import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
 import { withDatabase } from '../../files/database/database.js';
@@ -234,14 +236,17 @@ export function resultOf<T>(result: T | Error): T | undefined {
 }
 
 async function positionOf(database: Database): Promise<DatabasePosition> {
-  const meta = await rowsOf(database, 'meta');
-  const numberOf = (name: string): number => {
-    const found = meta.find(([key]) => key.toString('latin1') === name);
-    const row = found && decodeRow(database.path, 'meta', found);
-    return row?.kind === 'number' ? Number(row.value) : 0;
+  // A scan also finds the damage that a search would pass by.
+  const rows = await rowsOf(database, 'meta');
+  const meta = new MetaReader(
+    database.path,
+    async (wanted) => rows.find(([key]) => key.equals(wanted))?.[1],
+  );
+  const place = {
+    kind: database.kind,
+    appliedIndex: (await meta.get(META.appliedIndex)) ?? 0,
+    term: (await meta.get(META.term)) ?? 0,
   };
-  const { kind } = database;
-  const place = { kind, appliedIndex: numberOf('consistent_index'), term: numberOf('term') };
   try {
     const storageVersion = (await storageVersionOf(database)) ?? '';
     return { ...place, storageVersion, versionError: undefined };
