@@ -111,7 +111,7 @@ export class ObjectWrites {
     if (isNewer || content?.value.equals(value)) return write;
     if (content !== undefined) return this.#stepForUpdate({ ...write, content }, current, now);
     const objects = this.#toDelete.get(now) ?? new ObjectSet();
-    objects.add(current);
+    objects.add(now.hold(current));
     this.#toDelete.set(now, objects);
     return undefined;
   }

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { closeSync, openSync, unlinkSync, writeFileSync } from 'node:fs';
+import { closeSync, openSync, unlinkSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { errorMessage } from '../../errors.js';
@@ -46,11 +46,13 @@ export class Spool {
     try {
       this.#guard.takeSync(block.length);
       if (this.#descriptor === undefined) {
-        this.#descriptor = openSync(this.#path, 'ax+', 0o600);
+        this.#descriptor = openSync(this.#path, 'wx+', 0o600);
         // Without a name, the file disappears in whatever way the process ends.
         unlinkSync(this.#path);
       }
-      writeFileSync(this.#descriptor, block);
+      // By position, because a write that has failed may have left a part of its block.
+      for (let at = 0; at < block.length; )
+        at += writeSync(this.#descriptor, block, at, block.length - at, this.#fileBytes + at);
       this.#fileBytes += block.length;
       return this.#descriptor;
     } catch (cause) {

@@ -51,7 +51,7 @@ export class Allocations {
   readonly #past: Registry;
   readonly #now: Registry;
   /** The Service that has an item, or that is going to get it. */
-  readonly #holders = new Map<Item, StoredObject>();
+  readonly #holders = new Map<Item, Omit<StoredObject, 'keyValue'>>();
   /** The IPAddress objects that the Services to restore had in the past, by address. */
   readonly #addresses = new Map<Item, KeyValue>();
   /**
@@ -101,7 +101,8 @@ export class Allocations {
     for (const item of items) this.#holders.set(item, service);
     for (const address of service.addresses) {
       const object = await this.#past.get(`${ADDRESSES}/${address}`, service.revision);
-      if (object?.holder === service.path) this.#addresses.set(address, object.keyValue);
+      if (object?.holder === service.path)
+        this.#addresses.set(address, this.#past.hold(object).keyValue);
     }
     return undefined;
   }
@@ -160,7 +161,8 @@ export class Allocations {
     const pools = await this.#readPools();
     for (const { path, stored } of pools) this.#trusted.set(path, stored.value);
     for await (const service of this.#now.list(SERVICES)) {
-      for (const item of itemsOf(service)) this.#holders.set(item, service);
+      const { keyValue: _, ...facts } = service;
+      for (const item of itemsOf(service)) this.#holders.set(item, facts);
     }
     this.#hasAddressObjects = (await this.#now.list(ADDRESSES).next()).done !== true;
     return pools;

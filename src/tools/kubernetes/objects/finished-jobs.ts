@@ -32,7 +32,8 @@ export async function keepJobsFinished(
     if (object.directory === JOBS && !last.isFinished) return;
     const value = withStatusOf(object, last, past.options);
     if (typeof value === 'string') return;
-    objects.add(past.objectOf({ ...object.keyValue, value }, object.revision) ?? object);
+    const finished = past.objectOf({ ...object.keyValue, value }, object.revision);
+    objects.add(finished === undefined ? object : past.hold(finished));
     finishedUids.add(object.uid);
   };
 
@@ -79,7 +80,7 @@ async function lastVersionsOf(
     }
     // The status of a terminating custom resource may only say that it is being deleted, which
     // would be wrong after the restore.
-    if (!later.isTerminating || builtInAt(directory)) found.set(object, later);
+    if (!later.isTerminating || builtInAt(directory)) found.set(object, registry.hold(later));
   };
 
   const oldest = objects.reduce((least, { revision }) => Math.min(least, revision), Infinity);

@@ -798,7 +798,7 @@ class Planner {
       if (!doomed.has(holder) && !doomed.has(pathOf(NAMESPACES, '', namespace))) continue;
       const danger = `Kubernetes erases it when its claim ${shownText(`${namespace}/${name}`)} is gone`;
       findings.push({
-        object: volume,
+        object: this.#options.now.hold(volume),
         reason: `${danger}; ${retainAdvice(volume, this.#options.apiServer?.flags)}`,
       });
     }
@@ -871,7 +871,11 @@ class Planner {
   }
 
   async #currentAt(path: string): Promise<StoredObject | undefined> {
-    if (!this.#current.has(path)) this.#current.set(path, await this.#options.now.get(path));
+    if (!this.#current.has(path)) {
+      const { now } = this.#options;
+      const found = await now.get(path);
+      this.#current.set(path, found && now.hold(found));
+    }
     return this.#current.get(path);
   }
 
@@ -882,7 +886,8 @@ class Planner {
     if (!this.#unselected.has(path)) {
       const { past } = this.#options;
       const found = await past.get(path, revision);
-      this.#unselected.set(path, found && (await past.beforeDeletion(found)));
+      const earlier = found && (await past.beforeDeletion(found));
+      this.#unselected.set(path, earlier && past.hold(earlier));
     }
     return this.#unselected.get(path);
   }
@@ -902,5 +907,6 @@ async function deletedWhileUsed(
   if (span.from > span.to) return undefined;
   const range = { key: past.keyOf(path), rangeEnd: EMPTY_BYTES };
   const [last] = await lastVersions(past, range, () => true, span);
-  return last && past.beforeDeletion(last);
+  const earlier = last && (await past.beforeDeletion(last));
+  return earlier && past.hold(earlier);
 }

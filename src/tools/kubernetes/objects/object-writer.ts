@@ -72,6 +72,7 @@ export class ObjectWriter {
   readonly #options: WriterOptions;
   /** The objects that are still to be written, with the mod_revision that their keys must have. */
   readonly #pending: Map<StoredObject, number>;
+  /** Only of pending objects, because it gets the values that are read after a conflict. */
   readonly #overwrites: Map<StoredObject, Overwrite>;
   readonly #packer = new Packer();
   readonly #written = new Set<StoredObject>();
@@ -101,8 +102,8 @@ export class ObjectWriter {
     await this.#rewriteLost(steps);
     const current = await this.#readWritten();
     for (const object of [...this.#written]) {
-      const reason =
-        lossOf(object, current.get(object.path)) ?? (await this.#plan.allocations.lossOf(object));
+      const loss = current.has(object.path) ? current.get(object.path) : lossOf(object, undefined);
+      const reason = loss ?? (await this.#plan.allocations.lossOf(object));
       if (reason !== undefined) this.#fail(object, reason);
     }
     const failed = [...this.#failed].map(([object, reason]) => ({ object, reason }));
@@ -132,15 +133,19 @@ export class ObjectWriter {
   }
 
   /**
-   * Returns the cluster's present versions of the written objects, by path (the key without the
-   * registry prefix). An EndpointSlice that is gone while its Service has a new one counts as
-   * replaced, and is not written again. If its UID came back, the controller could take its own
-   * cache for stale, and stop updating the Service's slices.
+   * Returns the paths of the written objects whose keys exist, each with its {@link lossOf}. No
+   * value is held, because a full disk must not stop a restore that has begun.
+   *
+   * An EndpointSlice that is gone while its Service has a new one counts as replaced, and is not
+   * written again. If its UID came back, the controller could take its own cache for stale, and stop
+   * updating the Service's slices.
    */
-  async #readWritten(): Promise<Map<string, StoredObject>> {
-    const objects = [...this.#written];
-    const current = await this.#plan.now.getAll(objects.map(({ path }) => path));
-    const lost = objects.filter(
+  async #readWritten(): Promise<Map<string, string | undefined>> {
+    const objects = new Map([...this.#written].map((object) => [object.path, object]));
+    const current = new Map<string, string | undefined>();
+    for await (const found of this.#plan.now.each([...objects.keys()]))
+      current.set(found.path, lossOf(objects.get(found.path) as StoredObject, found));
+    const lost = [...objects.values()].filter(
       ({ directory, path }) => directory === SLICES && !current.has(path),
     );
     if (lost.length === 0) return current;
@@ -288,9 +293,8 @@ export class ObjectWriter {
    * them is tried again, counted as written, or given up.
    */
   async #dropChanged(objects: readonly StoredObject[]): Promise<void> {
-    const current = await this.#plan.now.getAll(objects.map(({ path }) => path));
     for (const object of objects) {
-      const found = current.get(object.path);
+      const found = await this.#plan.now.get(object.path);
       const expected = this.#pending.get(object);
       if ((found?.keyValue.modRevision ?? 0) === expected) continue;
       if (this.#isHarmlessChange(object, found)) {
@@ -348,11 +352,13 @@ export class ObjectWriter {
 
   #succeed(object: StoredObject): void {
     this.#pending.delete(object);
+    this.#overwrites.delete(object);
     this.#written.add(object);
   }
 
   #fail(object: StoredObject, reason: string): void {
     this.#pending.delete(object);
+    this.#overwrites.delete(object);
     this.#written.delete(object);
     this.#failed.set(object, reason);
   }

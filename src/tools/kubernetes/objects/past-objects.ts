@@ -184,7 +184,7 @@ class Finder {
     let count = 0;
     for await (const object of this.#past.select({ ...this.#selection, ...part }, revision)) {
       if (!this.#isInRange(object.keyValue.key)) continue;
-      this.objects.add(object);
+      this.objects.add(this.#past.hold(object));
       count++;
     }
     return count;
@@ -265,7 +265,8 @@ class Finder {
     };
     for await (const object of this.#past.select(selection, revision)) {
       const isInside = object.path === path || containersOf(object).includes(path);
-      if (isInside && this.#isInRange(object.keyValue.key)) this.objects.add(object);
+      if (isInside && this.#isInRange(object.keyValue.key))
+        this.objects.add(this.#past.hold(object));
     }
   }
 
@@ -286,7 +287,7 @@ class Finder {
     if (isSeparate) return object;
     const earlier = await this.#past.beforeDeletion(object);
     if (earlier === undefined) this.#tooLate.add(object.path);
-    return earlier ?? object;
+    return earlier === undefined ? object : this.#past.hold(earlier);
   }
 
   async #addDependents(owners: readonly StoredObject[]): Promise<void> {

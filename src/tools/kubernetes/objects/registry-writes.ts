@@ -117,7 +117,7 @@ export class RegistryWrites {
     for (const object of objects) {
       const current = present.get(object.path);
       if (current === undefined || current.isTerminating) continue;
-      if (isSameObject(object, current)) this.taken.get(past)?.add(object);
+      if (isSameObject(object, current)) this.taken.get(past)?.add(past.hold(object));
     }
   }
 

@@ -1,5 +1,5 @@
 import { keyText } from '../../../base/bytes.js';
-import { mapInParallel } from '../../../base/chunks.js';
+import { inParallel, oneByOne } from '../../../base/chunks.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { hashOf } from '../../../base/value-hash.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
@@ -14,6 +14,7 @@ import { GapError } from '../../sources/gaps.js';
 import { RangeProbe } from '../../sources/range-probe.js';
 import { selectedObjects, selectKeys } from '../../sources/selected-objects.js';
 import { type KeySource, keyAt, keyPages, keysAt, prefixRange } from '../../sources/source.js';
+import { HeldValues } from './held-values.js';
 import { withoutDeletion } from './object-update.js';
 import {
   isSameObject,
@@ -36,6 +37,9 @@ const MAX_TERMINATING_VERSIONS = 10_000;
  * `/registry/`, at any revision of a source. Objects are addressed by their path, which is the key
  * without the prefix: `pods/shop/web-0`. A restore has two registries: `past`, which it reads the
  * objects from, and `now`, the cluster that gets them.
+ *
+ * An object that was just read keeps its value in memory, and often the whole page that it came
+ * with. Whoever collects objects therefore takes them from {@link hold} or {@link getAll}.
  */
 export class Registry {
   readonly source: KeySource;
@@ -46,11 +50,13 @@ export class Registry {
   readonly #definitions = new Map<string, Promise<Resource[]>>();
   /** A plan reads an object several times, and decoding takes far longer than hashing. */
   readonly #facts = new Map<string, Omit<StoredObject, 'keyValue'>>();
+  readonly #values: HeldValues;
 
   constructor(source: KeySource, prefix: string, options: DecodeOptions) {
     this.source = source;
     this.prefix = prefix;
     this.options = options;
+    this.#values = HeldValues.of(source);
   }
 
   keyOf(path: string): Buffer {
@@ -75,27 +81,38 @@ export class Registry {
     return { ...facts, keyValue, revision };
   }
 
+  /**
+   * Returns a copy of an object for a plan to keep, whose value may be in a temporary file.
+   * @throws ToolError if that file cannot be written
+   */
+  hold(object: StoredObject): StoredObject {
+    return { ...object, keyValue: this.#values.hold(object.keyValue) };
+  }
+
   /** @param revision default: the current one */
   async get(path: string, revision?: number): Promise<StoredObject | undefined> {
     const keyValue = await keyAt(this.source, this.keyOf(path), revision);
     return keyValue && this.objectOf(keyValue, revision ?? keyValue.modRevision);
   }
 
-  /** Returns the objects that exist, by path. */
+  /** Returns the objects that exist, by path, each as {@link hold} does. */
   async getAll(paths: readonly string[], revision?: number): Promise<Map<string, StoredObject>> {
-    const objects =
-      revision === undefined
-        ? await mapInParallel(paths, CONCURRENT_READS, (path) => this.get(path))
-        : await this.#getPast(paths, revision);
-    return new Map(objects.flatMap((object) => (object ? [[object.path, object]] : [])));
+    const objects = new Map<string, StoredObject>();
+    for await (const object of this.each(paths, revision))
+      objects.set(object.path, this.hold(object));
+    return objects;
   }
 
-  async #getPast(paths: readonly string[], revision: number): Promise<StoredObject[]> {
-    const objects: StoredObject[] = [];
+  /** Yields the objects that exist, in the order of their paths in the list. */
+  async *each(paths: readonly string[], revision?: number): AsyncGenerator<StoredObject> {
+    if (revision === undefined) {
+      const reads = inParallel(oneByOne(paths), CONCURRENT_READS, (path) => this.get(path));
+      for await (const object of reads) if (object !== undefined) yield object;
+      return;
+    }
     const lookups = paths.map((path) => ({ key: this.keyOf(path), revision }));
     for await (const found of keysAt(this.source, lookups))
-      objects.push(...found.flatMap(([, one]) => (one && this.objectOf(one, revision)) ?? []));
-    return objects;
+      yield* found.flatMap(([, one]) => (one && this.objectOf(one, revision)) ?? []);
   }
 
   /**

@@ -70,7 +70,7 @@ export class SubjectIndex {
     const found = new Set<StoredObject>();
     for (const directory of DIRECTORIES[object.directory] ?? []) {
       const id = `${state} ${directory}`;
-      const index = this.#indexes.get(id) ?? (await bySubject(read(directory)));
+      const index = this.#indexes.get(id) ?? (await bySubject(read(directory), this.#past));
       this.#indexes.set(id, index);
       for (const subject of namesOf(object))
         for (const one of index.get(subject) ?? []) found.add(one);
@@ -88,10 +88,11 @@ export function namesOf({ path, directory, namespace }: StoredObject): string[] 
   return [path, pathOf(directory, namespace, '')];
 }
 
-async function bySubject(objects: AsyncIterable<StoredObject>): Promise<BySubject> {
+async function bySubject(objects: AsyncIterable<StoredObject>, past: Registry): Promise<BySubject> {
   const index: BySubject = new Map();
   for await (const object of objects) {
-    for (const subject of object.subjects) addTo(index, subject, object);
+    const held = past.hold(object);
+    for (const subject of held.subjects) addTo(index, subject, held);
   }
   return index;
 }
