@@ -2,7 +2,7 @@ import { counted } from '../../base/counted.js';
 import { errorMessage } from '../../base/errors.js';
 import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import type { BackupEvent, BackupRequest } from '../../tools/backup/making/back-up.js';
+import type { BackupCaller, BackupEvent } from '../../tools/backup/making/back-up.js';
 import type { BackupStore } from '../../tools/stores/store.js';
 import { CommandFailure } from '../exit.js';
 import { ProgressLine } from '../frame/terminal/progress-line.js';
@@ -23,7 +23,7 @@ export function backupPrinter(
   terminal: Terminal,
   isJson: boolean,
   isQuiet: boolean,
-): Pick<BackupRequest, 'withProgress' | 'onEvent' | 'onProblem'> {
+): Pick<BackupCaller, 'withProgress' | 'onEvent' | 'onProblem'> {
   let progress: ProgressLine | undefined;
   return {
     withProgress(work) {

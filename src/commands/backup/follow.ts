@@ -7,15 +7,15 @@ import {
   protectsStore,
   readOnlyRefusal,
 } from '../../cli/backup/backup-context.js';
-import { destinationOf } from '../../cli/backup/backup-destination.js';
 import { backupFailure } from '../../cli/backup/backup-failure.js';
+import { backupSettingsOf } from '../../cli/backup/backup-settings.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
 import { INCLUDE_FLAGS } from '../../cli/backup/include-flags.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { eventText } from '../../cli/backup/run-report.js';
 import { chooseSource } from '../../cli/backup/source-choice.js';
-import { QUIET_FLAG } from '../../cli/backup/store-arguments.js';
+import { QUIET_FLAG, warningsTo } from '../../cli/backup/store-arguments.js';
 import { V2_FLAG } from '../../cli/backup/v2-flag.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -25,7 +25,6 @@ import { callFailure } from '../../cli/frame/connection/session.js';
 import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
 import { ENCRYPTION_FLAGS } from '../../cli/sources/key-flags.js';
 import { RpcError } from '../../protocol/proto/errors.js';
-import { compressionOf } from '../../tools/archives/compression-kind.js';
 import {
   type FollowerEvent,
   followCluster,
@@ -95,14 +94,10 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
       throw readOnlyRefusal();
     offerNativeCrc32c(loadNativeCrc32c);
     await this.invocation.tuneForLongRun?.();
+    const settings = { ...backupSettingsOf(flags, context, this.terminal), retention };
     await this.withSession((session) =>
-      followCluster(session, {
-        destination: destinationOf(flags, context, this.terminal),
-        compression: compressionOf(flags.compression),
-        retention,
-        withoutV2Keys: flags['without-v2-keys'],
+      followCluster(session, settings, {
         metricsFile: flags['metrics-file'],
-        environment: this.terminal.environment,
         connect: () => {
           const own = session.another();
           return { source: () => chooseSource(own), close: () => own.close() };
@@ -111,6 +106,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
         giveUpMillis: flags['give-up-after'],
         stopSignal: abortedBySignals,
         onEvent: (event, store) => this.#tell(event, store),
+        onWarning: warningsTo(this.terminal),
         onMetricsProblem: (problem) => this.terminal.error(`${problem}\n`),
       }).catch((error: unknown) => {
         throw followerFailure(error);

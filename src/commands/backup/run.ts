@@ -10,8 +10,8 @@ import {
   protectsStore,
   readOnlyRefusal,
 } from '../../cli/backup/backup-context.js';
-import { destinationOf } from '../../cli/backup/backup-destination.js';
 import { failBackup } from '../../cli/backup/backup-failure.js';
+import { backupSettingsOf } from '../../cli/backup/backup-settings.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
 import { INCLUDE_FLAGS } from '../../cli/backup/include-flags.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
@@ -19,7 +19,7 @@ import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { backupPrinter, retryText } from '../../cli/backup/run-report.js';
 import { SnapshotInput } from '../../cli/backup/snapshot-input.js';
 import { chooseSource } from '../../cli/backup/source-choice.js';
-import { QUIET_FLAG } from '../../cli/backup/store-arguments.js';
+import { QUIET_FLAG, warningsTo } from '../../cli/backup/store-arguments.js';
 import { V2_FLAG } from '../../cli/backup/v2-flag.js';
 import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -29,9 +29,8 @@ import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
 import { progressDisplay, withProgress } from '../../cli/reading.js';
 import { ENCRYPTION_FLAGS } from '../../cli/sources/key-flags.js';
-import { compressionOf } from '../../tools/archives/compression-kind.js';
 import {
-  type BackupRequest,
+  type BackupCaller,
   backUp,
   backUpOnSchedule,
   streamBackup,
@@ -121,19 +120,18 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     if (isProtected && schedule !== undefined) throw readOnlyRefusal();
     offerNativeCrc32c(loadNativeCrc32c);
     const { terminal } = this;
-    const options: Omit<BackupRequest, 'origin'> = {
-      destination: destinationOf(flags, context, terminal),
-      compression: compressionOf(flags.compression),
+    const settings = {
+      ...backupSettingsOf(flags, context, terminal),
       retention: isProtected ? undefined : retention,
       tags,
-      withoutV2Keys: flags['without-v2-keys'],
+    };
+    const caller: Omit<BackupCaller, 'origin'> = {
       metricsFile: flags['metrics-file'],
-      environment: terminal.environment,
       abortable: undoneBySignals,
       ...backupPrinter(terminal, format === 'json', flags.quiet),
     };
-    const backUpOnce = async (origin: BackupRequest['origin']): Promise<void> => {
-      await backUp({ ...options, origin }).catch(failBackup);
+    const backUpOnce = async (origin: BackupCaller['origin']): Promise<void> => {
+      await backUp(settings, { ...caller, origin }).catch(failBackup);
       if (!isProtected) return;
       const { message: text, hint } = readOnlyRefusal();
       const verdict = 'the backup is saved, but the --keep flags are not applied';
@@ -148,8 +146,10 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     await this.withSession(async (session) => {
       const origin = { open: () => chooseSource(session), close: () => session.close() };
       if (flags.to === STDOUT) {
-        await streamBackup(origin.open, (chunk) => this.write(chunk), {
-          ...options,
+        await streamBackup(settings, {
+          openMember: origin.open,
+          write: (chunk) => this.write(chunk),
+          onWarning: warningsTo(terminal),
           withProgress: (work) => withProgress(terminal, format, 'fetching snapshot', work),
         }).catch(failBackup);
       } else if (schedule === undefined) {
@@ -158,7 +158,9 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
         const onFailure = (error: unknown, retryMillis?: number): void =>
           terminal.error(retryText(error, retryMillis));
         await this.invocation.tuneForLongRun?.();
-        await backUpOnSchedule({ ...options, origin }, { schedule, onFailure }).catch(failBackup);
+        await backUpOnSchedule(settings, { ...caller, origin }, { schedule, onFailure }).catch(
+          failBackup,
+        );
       }
     });
   }

@@ -7,7 +7,7 @@ import { unknownOptions } from '../../base/unknown-options.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import { isPlain, withTlsFiles } from '../../client/tls-files.js';
 import { COMPRESSIONS } from '../archives/compression-kind.js';
-import { backUp, MissingEncryptionError } from '../backup/making/back-up.js';
+import { type BackupSettings, backUp, MissingEncryptionError } from '../backup/making/back-up.js';
 import { checkBackups } from '../backup/restore/check-backups.js';
 import { encryptionKeys } from '../encryption/encryption-keys.js';
 import { chooseMember, type SnapshotSource } from '../files/snapshots/snapshot-source.js';
@@ -125,20 +125,18 @@ export async function makeBackup(
     recipientsFile: '',
     passphraseFile: '',
   };
+  const settings: BackupSettings = {
+    location: to,
+    readKeys: () => encryptionKeys(nodeFs, given),
+    withoutEncryption,
+    compression,
+    withoutV2Keys: options.withoutV2Keys,
+    environment: nodeEnvironment,
+  };
   try {
-    const { name, location, revision, keys } = await backUp({
+    const { name, location, revision, keys } = await backUp(settings, {
       origin: { open: source, close },
-      destination: {
-        location: to,
-        readKeys: () => encryptionKeys(nodeFs, given),
-        withoutEncryption,
-        onWarning,
-      },
-      compression,
-      withoutV2Keys: options.withoutV2Keys,
-      retention: undefined,
       metricsFile: '',
-      environment: nodeEnvironment,
       abortable: (steps) => steps(signal),
       withProgress: (work) => runStep('fetching snapshot', options, work),
       onEvent: (event) => event.kind === 'warning' && onWarning(event.warning),

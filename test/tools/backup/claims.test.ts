@@ -6,12 +6,11 @@ import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { newPartPath } from '../../../src/base/platform/files/temporary-names.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { readCatalog } from '../../../src/tools/backup/catalog.js';
-import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
 import type { Manifest } from '../../../src/tools/backup/manifest.js';
 import { removeExpired } from '../../../src/tools/backup/retention/prune.js';
 import { DirectoryStore } from '../../../src/tools/stores/directory-store.js';
 import { tempDir } from '../../support/temp-dir.js';
-import { snapshotImage, sourceOf } from './support.js';
+import { snapshotImage, sourceOf, storeBackup } from './support.js';
 
 const DAY = 24 * 60 * 60 * 1000;
 
@@ -22,7 +21,7 @@ function storeAt(path: string, fs: Fs = nodeFs, laterMillis = 0): DirectoryStore
 
 /** Makes a backup with `keys` keys, dated on the given `day` of January 2026. */
 function backUp(store: DirectoryStore, keys: number, day: number): Promise<Manifest> {
-  return runBackup({
+  return storeBackup({
     fs: nodeFs,
     clock: { ...nodeClock, wallMillis: () => Date.UTC(2026, 0, day) },
     source: sourceOf(snapshotImage(keys)),

@@ -6,7 +6,6 @@ import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { Secret } from '../../../src/base/secret.js';
 import { BackupDamage } from '../../../src/tools/archives/damage.js';
 import { readManifest } from '../../../src/tools/backup/catalog.js';
-import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
 import { type Manifest, ManifestError } from '../../../src/tools/backup/manifest.js';
 import { verifyBackup } from '../../../src/tools/backup/restore/verify-backup.js';
 import {
@@ -20,7 +19,7 @@ import { putFile } from '../../storage/wal/support.js';
 import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { damage } from '../files/damage/damage.js';
-import { snapshotImage, sourceOf } from './support.js';
+import { snapshotImage, sourceOf, storeBackup } from './support.js';
 
 /** Number of damaged backups in each test. */
 const COUNT = scaled(60);
@@ -60,7 +59,7 @@ beforeAll(async () => {
 
 function backUp(count: number, reader: EncryptionKeys | undefined): Promise<Manifest> {
   const wallMillis = (): number => Date.UTC(2026, 0, 1 + backups.length);
-  return runBackup({
+  return storeBackup({
     fs,
     clock: { ...nodeClock, wallMillis },
     source: sourceOf(snapshotImage(count)),

@@ -4,12 +4,11 @@ import { newPartPath } from '../../../src/base/platform/files/temporary-names.js
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { BackupDamage } from '../../../src/tools/archives/damage.js';
 import { readManifest } from '../../../src/tools/backup/catalog.js';
-import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
 import { problemOf } from '../../../src/tools/backup/manifest.js';
 import { DrillFailure } from '../../../src/tools/backup/restore/check-problem.js';
 import { recordVerification } from '../../../src/tools/backup/restore/verify-backup.js';
 import { DirectoryStore } from '../../../src/tools/stores/directory-store.js';
-import { snapshotImage, sourceOf } from './support.js';
+import { snapshotImage, sourceOf, storeBackup } from './support.js';
 
 it('keeps the problem that a drill found until a later drill passes', async () => {
   const fs = new MemoryFs();
@@ -17,7 +16,7 @@ it('keeps the problem that a drill found until a later drill passes', async () =
   await store.prepare();
   const temporaryPath = newPartPath(store.locate('snapshot'));
   const source = sourceOf(snapshotImage(10));
-  const { name } = await runBackup({ fs, clock: nodeClock, source, store, temporaryPath });
+  const { name } = await storeBackup({ fs, clock: nodeClock, source, store, temporaryPath });
   const problemAfter = async (damage: BackupDamage | undefined, isDrilled: boolean) => {
     await recordVerification(store, nodeClock, name, { damage, isDrilled });
     return problemOf(await readManifest(store, name));

@@ -4,10 +4,9 @@ import type { FsOperation } from '../../../src/base/platform/files/memory-fs.js'
 import { newPartPath } from '../../../src/base/platform/files/temporary-names.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { readCatalog } from '../../../src/tools/backup/catalog.js';
-import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
 import { DirectoryStore } from '../../../src/tools/stores/directory-store.js';
 import { SimulatedFs } from '../../support/simulated-fs.js';
-import { snapshotImage, sourceOf } from './support.js';
+import { snapshotImage, sourceOf, storeBackup } from './support.js';
 
 const OPERATIONS: readonly FsOperation[] = ['open', 'write', 'sync', 'rename', 'syncDirectory'];
 /** A backup calls each operation fewer times than this. */
@@ -28,7 +27,7 @@ beforeEach(async () => {
 function backUp(source = sourceOf(snapshotImage(100)), signal?: AbortSignal) {
   const clock = { ...nodeClock, wallMillis: () => wallMillis++ };
   const temporaryPath = newPartPath(store.locate('snapshot'));
-  return runBackup({ fs, clock, source, store, temporaryPath, signal });
+  return storeBackup({ fs, clock, source, store, temporaryPath, signal });
 }
 
 describe('runBackup', () => {

@@ -1,6 +1,10 @@
+import assert from 'node:assert';
 import { createHash } from 'node:crypto';
 import type { CatalogEntry } from '../../../src/tools/backup/catalog.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
+import type { BackupJob } from '../../../src/tools/backup/making/job.js';
+import { type Draft, runBackup } from '../../../src/tools/backup/making/run-backup.js';
+import type { Manifest } from '../../../src/tools/backup/manifest.js';
 import type { KeepRule } from '../../../src/tools/backup/retention/policy.js';
 import { type Decision, judgeBackups } from '../../../src/tools/backup/retention/retention.js';
 import { type Chain, chainOf } from '../../../src/tools/backup/segments/chain.js';
@@ -31,6 +35,18 @@ export function sourceOf(snapshot: Buffer, pieceBytes = 4096): SnapshotSource {
       }
     },
   };
+}
+
+/** Stores one backup with gzip. A warning fails it, unless the test listens for warnings. */
+export async function storeBackup({
+  store,
+  keys,
+  ...draft
+}: Pick<BackupJob, 'store' | 'keys'> &
+  Omit<Draft, 'onWarning'> &
+  Partial<Pick<Draft, 'onWarning'>>): Promise<Manifest> {
+  const job: BackupJob = { store, keys, compression: 'gzip', environment: {} };
+  return (await runBackup(job, { onWarning: assert.fail, ...draft })).manifest;
 }
 
 export async function readChains(store: BackupStore): Promise<readonly Chain[]> {

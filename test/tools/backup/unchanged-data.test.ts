@@ -6,14 +6,13 @@ import { newPartPath } from '../../../src/base/platform/files/temporary-names.js
 import { nodeRandom } from '../../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { machineSecret } from '../../../src/tools/backup/encryption/machine-secret.js';
-import { runBackup } from '../../../src/tools/backup/making/run-backup.js';
 import type { Manifest } from '../../../src/tools/backup/manifest.js';
 import { verifyBackup } from '../../../src/tools/backup/restore/verify-backup.js';
 import type { EncryptionKeys } from '../../../src/tools/encryption/encryption-keys.js';
 import { DirectoryStore } from '../../../src/tools/stores/directory-store.js';
 import { putFile } from '../../storage/wal/support.js';
 import { bboltImage, keyRow } from '../files/support.js';
-import { sourceOf } from './support.js';
+import { sourceOf, storeBackup } from './support.js';
 
 type Buckets = Parameters<typeof bboltImage>[0];
 
@@ -43,7 +42,7 @@ function backUp(
   const snapshot = Buffer.concat([image, createHash('sha256').update(image).digest()]);
   const clock = { ...nodeClock, wallMillis: () => wallMillis++ };
   const temporaryPath = newPartPath(store.locate('snapshot'));
-  return runBackup({ fs, clock, source: sourceOf(snapshot), store, temporaryPath, ...options });
+  return storeBackup({ fs, clock, source: sourceOf(snapshot), store, temporaryPath, ...options });
 }
 
 async function check(manifest: Manifest): Promise<void> {

@@ -10,14 +10,9 @@ import type { Manifest } from '../manifest.js';
 import { recordOutcome } from '../metrics/outcome-recorder.js';
 import { requireEncryption } from '../plain-backups.js';
 import { checkedSnapshot, packed } from '../snapshot-stream.js';
-import { type AcceptedShortfalls, backupShortfalls } from './backup-shortfalls.js';
-import {
-  type Destination,
-  type DestinationOptions,
-  keysOfContext,
-  openDestination,
-} from './destination.js';
-import { type BackupEvent, type BackupJob, type BackupResult, makeBackup } from './make-backup.js';
+import { backupShortfalls } from './backup-shortfalls.js';
+import { type BackupJob, type BackupSettings, keysOfContext, openJob } from './job.js';
+import { type BackupEvent, type BackupResult, type BackupRun, makeBackup } from './make-backup.js';
 import { checkSnapshotFile } from './snapshot-import.js';
 import type { TimeClues } from './snapshot-time.js';
 
@@ -25,7 +20,7 @@ import type { TimeClues } from './snapshot-time.js';
 
 export { MissingEncryptionError } from '../plain-backups.js';
 export { validTags } from '../tags.js';
-export type { BackupEvent, DestinationOptions };
+export type { BackupEvent, BackupSettings };
 
 /** An unpacked copy of a snapshot file, which nobody else changes. */
 export interface SnapshotFile extends TimeClues {
@@ -40,70 +35,78 @@ export interface Origin {
   close(): void | Promise<void>;
 }
 
-interface Transfer extends Pick<BackupJob, 'compression'>, AcceptedShortfalls {
-  readonly destination: DestinationOptions;
-  /** Runs the making of one backup, and gives it a listener for the bytes that have arrived. */
-  readonly withProgress: <T>(work: (report: BackupJob['onProgress']) => Promise<T>) => Promise<T>;
-}
-
-export interface BackupRequest
-  extends Transfer,
-    Pick<BackupJob, 'retention' | 'tags' | 'environment'> {
+/** How the program that asks for backups supplies their snapshots, and hears of them. */
+export interface BackupCaller {
   readonly origin: Origin;
   /** Empty if no metrics are written. */
   readonly metricsFile: string;
   /** Runs the steps that have work to undo, and gives them an abort signal. */
   readonly abortable: <T>(steps: (signal: AbortSignal) => Promise<T>) => Promise<T>;
+  /** Runs the making of one backup, and gives it a listener for the bytes that have arrived. */
+  readonly withProgress: <T>(work: (report: BackupRun['onProgress']) => Promise<T>) => Promise<T>;
   readonly onEvent: (event: BackupEvent, store: BackupStore) => void;
   /** Gets the failures that are not thrown. */
   readonly onProblem: (problem: string) => void;
 }
 
-type OpenRun = BackupRequest & Destination;
-
 /**
  * Makes one backup, and returns it with the location of its file.
  * @throws also if the backup is stored: ShortfallError, or the error of a later step
  */
-export async function backUp(options: BackupRequest): Promise<Manifest & { location: string }> {
-  const run = await open(options);
-  return run.abortable(async (signal) => {
-    const { manifest, laterFailures } = await backUpFromOrigin(run, signal);
-    const shortfalls = backupShortfalls(manifest, run);
+export async function backUp(
+  settings: BackupSettings,
+  caller: BackupCaller,
+): Promise<Manifest & { location: string }> {
+  const job = await recordingFailure(caller, openJob(settings));
+  return caller.abortable(async (signal) => {
+    const { manifest, laterFailures } = await backUpFromOrigin(job, caller, signal);
+    const shortfalls = backupShortfalls(manifest, job);
     const thrown = shortfalls.length === 0 ? laterFailures.slice(0, 1) : [];
-    for (const error of laterFailures.slice(thrown.length)) run.onProblem(errorMessage(error));
+    for (const error of laterFailures.slice(thrown.length)) caller.onProblem(errorMessage(error));
     requireNoShortfall(shortfalls);
     if (thrown.length > 0) throw thrown[0];
-    return { ...manifest, location: run.store.locate(manifest.file.name) };
+    return { ...manifest, location: job.store.locate(manifest.file.name) };
   });
 }
 
 /** Makes backups until it is aborted, and then throws the reason of the signal. */
 export async function backUpOnSchedule(
-  options: BackupRequest,
+  settings: BackupSettings,
+  caller: BackupCaller,
   timing: Pick<ScheduledWork, 'schedule' | 'onFailure'>,
 ): Promise<void> {
-  const run = await open(options);
+  const job = await recordingFailure(caller, openJob(settings));
   // Each backup checks this itself, but a service that does not start is noticed sooner.
-  if (run.keys === undefined) await recordingFailure(run, requirePlainStore(run));
+  if (job.keys === undefined) await recordingFailure(caller, requirePlainStore(job));
   const backUpAt = async (due: number, signal: AbortSignal): Promise<void> => {
     // Reopen the store to reload the bucket's credentials, because their file may have changed.
-    const store = await recordingFailure(run, openStoreForWriting(run.destination.location));
-    const { manifest, laterFailures } = await backUpFromOrigin({ ...run, store }, signal, due);
-    for (const { text } of backupShortfalls(manifest, run)) run.onProblem(text);
+    const store = await recordingFailure(caller, openStoreForWriting(settings.location));
+    const { manifest, laterFailures } = await backUpFromOrigin(
+      { ...job, store },
+      caller,
+      signal,
+      due,
+    );
+    for (const { text } of backupShortfalls(manifest, job)) caller.onProblem(text);
     for (const error of laterFailures.map(backupError)) {
-      run.onProblem(`the backup was saved, but a later step failed: ${errorMessage(error)}`);
+      caller.onProblem(`the backup was saved, but a later step failed: ${errorMessage(error)}`);
     }
   };
   const onOverdue = (running: string): void => {
-    run.onProblem(`the backup is still running after ${running}, and the next one is due`);
-    void recordFailure(run);
+    caller.onProblem(`the backup is still running after ${running}, and the next one is due`);
+    void recordFailure(caller);
   };
-  await run.abortable(async (signal) => {
+  await caller.abortable(async (signal) => {
     const work = (due: number): Promise<void> => backUpAt(due, signal);
     await runOnSchedule({ ...timing, clock: nodeClock, signal, work, onOverdue });
     signal.throwIfAborted();
   });
+}
+
+interface StreamCaller extends Pick<BackupCaller, 'withProgress'> {
+  readonly openMember: () => Promise<SnapshotSource>;
+  readonly write: (chunk: Uint8Array) => Promise<void>;
+  readonly onWarning: (warning: string) => void;
 }
 
 /**
@@ -111,62 +114,60 @@ export async function backUpOnSchedule(
  * @throws at the end, if the snapshot is incomplete or doubtful
  */
 export async function streamBackup(
-  openMember: () => Promise<SnapshotSource>,
-  write: (chunk: Uint8Array) => Promise<void>,
-  transfer: Transfer,
+  settings: BackupSettings,
+  { openMember, write, withProgress, onWarning }: StreamCaller,
 ): Promise<void> {
-  const { destination, compression, withProgress } = transfer;
-  const keys = (await destination.readKeys()) ?? (await keysOfContext(destination));
+  const keys = (await settings.readKeys()) ?? (await keysOfContext(settings));
   const source = await openMember();
-  if (source.warning !== undefined) destination.onWarning(source.warning);
+  if (source.warning !== undefined) onWarning(source.warning);
   await withProgress(async (report) => {
-    const chunks = packed(checkedSnapshot(source, report), keys, compression);
+    const chunks = packed(checkedSnapshot(source, report), keys, settings.compression);
     for await (const chunk of chunks) await write(chunk);
   });
   const facts = { doubt: source.doubt, omits_v2_keys: source.hasV2Keys || undefined };
-  requireNoShortfall(backupShortfalls({ name: 'on standard output', ...facts }, transfer));
-}
-
-async function open(run: BackupRequest): Promise<OpenRun> {
-  return { ...run, ...(await recordingFailure(run, openDestination(run.destination))) };
+  requireNoShortfall(backupShortfalls({ name: 'on standard output', ...facts }, settings));
 }
 
 /** A store that fails now is left to the backups, which are retried. */
-async function requirePlainStore(run: OpenRun): Promise<void> {
-  const files = await run.store.list().catch(unlessRefused);
-  await requireEncryption(run, files ?? [], nodeClock);
+async function requirePlainStore(job: BackupJob): Promise<void> {
+  const files = await job.store.list().catch(unlessRefused);
+  await requireEncryption(job, files ?? [], nodeClock);
 }
 
-function backUpFromOrigin(run: OpenRun, signal: AbortSignal, due?: number): Promise<BackupResult> {
-  const job: BackupJob = {
-    ...run,
+function backUpFromOrigin(
+  job: BackupJob,
+  caller: BackupCaller,
+  signal: AbortSignal,
+  due?: number,
+): Promise<BackupResult> {
+  const run: BackupRun = {
     due,
     signal,
     async source() {
-      const opened = await run.origin.open();
+      const opened = await caller.origin.open();
       if (!('path' in opened)) return opened;
       return checkSnapshotFile(opened.path, opened).catch((error: unknown) => {
         throw opened.named(error);
       });
     },
-    onEvent: (event) => run.onEvent(event, run.store),
-    record: (outcome) => recordOutcome(run.metricsFile, 'backup', outcome),
+    onEvent: (event) => caller.onEvent(event, job.store),
+    record: (outcome) => recordOutcome(caller.metricsFile, 'backup', outcome),
   };
-  return run
-    .withProgress((onProgress) => makeBackup({ ...job, onProgress }))
-    .finally(() => run.origin.close());
+  return caller
+    .withProgress((onProgress) => makeBackup(job, { ...run, onProgress }))
+    .finally(() => caller.origin.close());
 }
 
 /** Waits for a step without which there is no backup, so that the metrics show its failure too. */
-function recordingFailure<T>(run: BackupRequest, step: Promise<T>): Promise<T> {
+function recordingFailure<T>(caller: BackupCaller, step: Promise<T>): Promise<T> {
   return step.catch(async (error: unknown) => {
-    await recordFailure(run);
+    await recordFailure(caller);
     throw error;
   });
 }
 
 /** If this fails too, it is only mentioned, so that the run ends with the error of the backup. */
-async function recordFailure({ metricsFile, onProblem }: BackupRequest): Promise<void> {
+async function recordFailure({ metricsFile, onProblem }: BackupCaller): Promise<void> {
   await recordOutcome(metricsFile, 'backup', undefined).catch((refusal: unknown) => {
     onProblem(`the metrics are not written: ${errorMessage(refusal)}`);
   });

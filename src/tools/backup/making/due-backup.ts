@@ -12,9 +12,13 @@ import { doubtText } from '../doubt.js';
 import { lastDrill, type Outcome, OutcomeGauges } from '../metrics/backup-metrics.js';
 import { MissingEncryptionError } from '../plain-backups.js';
 import { parseRetention } from '../retention/policy.js';
+import { type BackupSettings, openJob } from './job.js';
 import { type BackupEvent, makeBackup } from './make-backup.js';
 
-/** Settings for the backups that a cluster's leader makes. etcd does not have this feature. */
+/**
+ * Settings for the backups that a cluster's leader makes, as plain values that can pass to the
+ * backup's thread. etcd does not have this feature.
+ */
 export interface BackupConfig {
   /** A directory or the URL of a bucket. */
   readonly to: string;
@@ -59,15 +63,29 @@ export function reportGauges(registry: MetricRegistry): ReportGauges {
   };
 }
 
+/** @throws Error if the retention is invalid */
+function settingsOf(config: BackupConfig): BackupSettings {
+  const { to, compression, keep, keepWithin, recipientsFile, passphraseFile } = config;
+  const passphrase = nodeEnvironment.ETCDKIT_BACKUP_PASSPHRASE;
+  return {
+    location: to,
+    compression,
+    retention: parseRetention(keep, keepWithin, '--backup-keep'),
+    environment: nodeEnvironment,
+    readKeys: () =>
+      encryptionKeys(nodeFs, { recipients: [], recipientsFile, passphraseFile, passphrase }),
+  };
+}
+
 /** @throws Error if the retention or the location is invalid, or a key has a wrong name */
 export async function checkBackupConfig(config: BackupConfig): Promise<void> {
-  parseRetention(config.keep, config.keepWithin, '--backup-keep');
+  const { location } = settingsOf(config);
   const { recipientsFile, passphraseFile } = config;
   if (!recipientsFile && !passphraseFile && !nodeEnvironment.ETCDKIT_BACKUP_PASSPHRASE)
     refuseMisnamedKey(nodeEnvironment);
   // Only an invalid location is a configuration error. Missing access keys for a bucket are
   // reported when a backup is due, because a member can serve clients without them.
-  await openStoreForWriting(config.to).catch((error: unknown) => {
+  await openStoreForWriting(location).catch((error: unknown) => {
     if (!(error instanceof StoreError)) throw error;
   });
   // Each backup has a new thread, which would find a pipe empty.
@@ -81,14 +99,8 @@ export async function checkBackupConfig(config: BackupConfig): Promise<void> {
  * latest drill (a test restore) that are recorded in the store.
  */
 export async function makeDueBackup({ config, source, due, signal, report }: DueBackup) {
-  const { to, keep, keepWithin, recipientsFile, passphraseFile } = config;
-  const store = await openStoreForWriting(to);
-  const keys = await encryptionKeys(nodeFs, {
-    recipients: [],
-    recipientsFile,
-    passphraseFile,
-    passphrase: nodeEnvironment.ETCDKIT_BACKUP_PASSPHRASE,
-  });
+  const job = await openJob(settingsOf(config));
+  const { store } = job;
   const onEvent = (event: BackupEvent): void => {
     if (event.kind === 'saved') {
       const { file, revision } = event.manifest;
@@ -97,14 +109,9 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
       report(event);
     }
   };
-  const { manifest, laterFailures } = await makeBackup({
-    store,
-    compression: config.compression,
-    keys,
-    retention: parseRetention(keep, keepWithin, '--backup-keep'),
+  const { manifest, laterFailures } = await makeBackup(job, {
     due,
     signal,
-    environment: nodeEnvironment,
     source: async () => source,
     onEvent,
     // The caller records failures, because it also sees those of this thread.

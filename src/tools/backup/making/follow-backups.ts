@@ -11,8 +11,9 @@ import type { Pruned } from '../retention/prune.js';
 import { NO_WINDOW_WARNING } from '../retention/retention.js';
 import { Follower } from '../segments/follower.js';
 import type { FollowerOptions } from '../segments/follower-options.js';
-import { type AcceptedShortfalls, backupShortfalls } from './backup-shortfalls.js';
-import { applyRetention, type BackupEvent, type BackupJob, makeBackup } from './make-backup.js';
+import { backupShortfalls } from './backup-shortfalls.js';
+import type { BackupJob } from './job.js';
+import { applyRetention, type BackupEvent, type BackupRun, makeBackup } from './make-backup.js';
 
 /*
  * The backup follower itself (`segments/follower.ts`) receives and stores changes. This file gives
@@ -39,10 +40,9 @@ export interface FollowJob
       | 'onResumed'
       | 'onExtending'
     >,
-    Pick<BackupJob, 'compression' | 'retention' | 'environment' | 'inclusion'>,
-    AcceptedShortfalls {
+    BackupJob {
   /** Connects to a member for one full backup. */
-  readonly connect: () => Pick<BackupJob, 'source'> & { close(): void };
+  readonly connect: () => Pick<BackupRun, 'source'> & { close(): void };
   readonly metrics: OutcomeRecorder;
 }
 
@@ -53,7 +53,7 @@ export interface FollowJob
  *   before the signal, or the backup is doubtful; ToolError if included files are not stored
  */
 export async function followBackups(job: FollowJob): Promise<void> {
-  const { store, keys, retention, metrics, clock } = job;
+  const { store, retention, metrics, clock } = job;
   const warn = warnerWithoutRepeats(job);
   const onEvent = (event: BackupEvent): void => {
     if (event.kind === 'warning') warn(event.warning);
@@ -78,7 +78,7 @@ export async function followBackups(job: FollowJob): Promise<void> {
       pruning = pruning.then(() => {
         const manifest = due ?? latest;
         due = undefined;
-        return applyRetention({ store, retention, onEvent }, manifest).then(tellPruned, report);
+        return applyRetention(job, manifest, onEvent).then(tellPruned, report);
       });
     }
     due = latest;
@@ -95,6 +95,7 @@ export async function followBackups(job: FollowJob): Promise<void> {
     shortfalls = backupShortfalls(manifest, job);
     for (const { text } of shortfalls) if (!known.includes(text)) report(text);
   };
+  const withoutPruning: BackupJob = { ...job, retention: undefined };
   const follower = new Follower({
     ...job,
     windowMillis: retention?.withinMillis,
@@ -111,10 +112,7 @@ export async function followBackups(job: FollowJob): Promise<void> {
     },
     async backUp(signal, leftBackup) {
       const { source, close } = job.connect();
-      const { manifest, laterFailures, files } = await makeBackup({
-        ...job,
-        keys,
-        retention: undefined,
+      const { manifest, laterFailures, files } = await makeBackup(withoutPruning, {
         signal,
         source,
         leftBackup,

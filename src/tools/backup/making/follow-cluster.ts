@@ -10,8 +10,8 @@ import type { FollowerEvent } from '../segments/follower-options.js';
 import { MemberChoice } from '../segments/member-choice.js';
 import { GaveUpError } from '../segments/outage.js';
 import { CALL_MILLIS } from '../segments/users-watch.js';
-import { type DestinationOptions, openDestination } from './destination.js';
 import { type FollowJob, followBackups } from './follow-backups.js';
+import { type BackupSettings, openJob } from './job.js';
 
 export { type FollowerEvent, GaveUpError };
 
@@ -27,15 +27,13 @@ interface Connections {
   close(): void;
 }
 
-type Settings = 'compression' | 'retention' | 'environment' | 'intervalMillis' | 'giveUpMillis';
-
-interface FollowRequest extends Pick<FollowJob, Settings | 'connect' | 'withoutV2Keys'> {
-  readonly destination: DestinationOptions;
+interface FollowRequest extends Pick<FollowJob, 'connect' | 'intervalMillis' | 'giveUpMillis'> {
   /** Empty if no metrics are written. */
   readonly metricsFile: string;
   /** Is called once the cluster has answered. Until then, a stop has nothing to finish. */
   readonly stopSignal: () => AbortSignal;
   readonly onEvent: (event: FollowerEvent, store: BackupStore) => void;
+  readonly onWarning: (warning: string) => void;
   readonly onMetricsProblem: (problem: string) => void;
 }
 
@@ -43,21 +41,26 @@ interface FollowRequest extends Pick<FollowJob, Settings | 'connect' | 'withoutV
  * The work of `backup follow`: opens the store, connects, and stores all changes until it is stopped.
  * @throws GaveUpError after a long outage, and the other errors of {@link followBackups}
  */
-export async function followCluster(cluster: Connections, request: FollowRequest): Promise<void> {
+export async function followCluster(
+  cluster: Connections,
+  settings: BackupSettings,
+  request: FollowRequest,
+): Promise<void> {
   const metrics = new OutcomeRecorder(request.metricsFile, request.onMetricsProblem);
   try {
-    const destination = await openDestination(request.destination);
-    const member = await followerClient(cluster, request.destination.onWarning);
+    const job = await openJob(settings);
+    const member = await followerClient(cluster, request.onWarning);
     requireAllRevisions((await member.client.maintenance.status(cluster.deadline())).follow);
     await followBackups({
       ...request,
-      ...destination,
+      ...job,
       ...member,
-      readMetrics: () => metricsOf({ ...request, tls: cluster.tls, endpoint: member.endpoint() }),
+      readMetrics: () =>
+        metricsOf({ environment: job.environment, tls: cluster.tls, endpoint: member.endpoint() }),
       clock: nodeClock,
       metrics,
       callOptions: () => cluster.deadline(),
-      onEvent: (event) => request.onEvent(event, destination.store),
+      onEvent: (event) => request.onEvent(event, job.store),
       signal: request.stopSignal(),
     });
   } catch (error) {

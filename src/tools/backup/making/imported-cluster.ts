@@ -45,7 +45,7 @@ export async function clusterOfSnapshot(fs: Fs, snapshot: string): Promise<Snaps
  * @throws StoreError
  */
 export async function withConfirmedIds(
-  backup: NewBackup & { readonly onWarning?: ((warning: string) => void) | undefined },
+  backup: NewBackup & { readonly onWarning: (warning: string) => void },
   earlier: readonly Chain[],
 ): Promise<readonly Chain[]> {
   const { fs, store, snapshot, onWarning, manifest: live } = backup;
@@ -65,9 +65,7 @@ export async function withConfirmedIds(
       corrections.set(manifest.name, fields);
     } catch (error) {
       if (!(error instanceof StoreError || error instanceof ManifestError)) throw error;
-      onWarning?.(
-        `the imported backup ${manifest.name} keeps a wrong cluster id: ${error.message}`,
-      );
+      onWarning(`the imported backup ${manifest.name} keeps a wrong cluster id: ${error.message}`);
     }
   }
   return earlier.map((chain) => ({

@@ -10,8 +10,6 @@ import {
 } from '../../../base/platform/files/temporary-directory.js';
 import { nodeRandom } from '../../../base/platform/random/node-random.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
-import type { Compression } from '../../archives/compression-kind.js';
-import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
 import { SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
 import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { type BackupStore, isFileRefusal, unlessRefused } from '../../stores/store.js';
@@ -19,11 +17,9 @@ import { isInFuture } from '../backup-order.js';
 import { latestBackup, readCatalog } from '../catalog.js';
 import { machineSecret, machineSecretPath } from '../encryption/machine-secret.js';
 import type { Archive } from '../included/archive-name.js';
-import type { IncludedFiles, Inclusion } from '../included/inclusion.js';
 import { readInventory } from '../inventory.js';
 import { keyText, type Manifest } from '../manifest.js';
 import { backupOutcome, type Outcome } from '../metrics/backup-metrics.js';
-import type { Retention } from '../retention/policy.js';
 import { type Pruned, removeExpired } from '../retention/prune.js';
 import { NO_WINDOW_WARNING } from '../retention/retention.js';
 import { type Chain, chainOf } from '../segments/chain.js';
@@ -31,11 +27,12 @@ import { hasTag } from '../tags.js';
 import { changeText, unrecoveredChange } from '../timelines/history-change.js';
 import { looksReset } from '../timelines/reset.js';
 import { historyChanges, timelinesOf } from '../timelines.js';
-import { type RunBackupOptions, runBackup } from './run-backup.js';
+import type { BackupJob } from './job.js';
+import { type Draft, runBackup, type StoredBackup } from './run-backup.js';
 import { type CheckedSnapshot, planImport } from './snapshot-import.js';
 
 /*
- * The whole job of one full backup: it reads the store, has `run-backup.ts` store the snapshot and
+ * All steps of one full backup: it reads the store, has `run-backup.ts` store the snapshot and
  * its manifest, writes the metrics, warns of anything unusual, and applies the retention.
  */
 
@@ -54,51 +51,36 @@ export type BackupEvent =
   | { readonly kind: 'files'; readonly archive: Archive; readonly count: number }
   | { readonly kind: 'removed'; readonly count: number };
 
-export interface BackupJob {
-  readonly store: BackupStore;
-  readonly compression: Compression;
-  readonly keys: EncryptionKeys | undefined;
-  readonly withoutEncryption?: RunBackupOptions['withoutEncryption'];
-  readonly tags?: readonly string[] | undefined;
-  /** Undefined to keep all backups. */
-  readonly retention: Retention | undefined;
+/** What differs between the backups of one job. */
+export interface BackupRun extends Pick<Draft, 'onProgress'> {
   /**
    * Set by the backup follower if it has found that the cluster does not continue the changes
    * stored after this backup. The new backup then begins a new timeline.
    */
   readonly leftBackup?: string | undefined;
-  /**
-   * The environment variables, which say where this machine's secret is kept (`machine-secret.ts`).
-   */
-  readonly environment: Readonly<Record<string, string | undefined>>;
   /** Chooses the member to back up, or returns a snapshot file. */
   readonly source: () => Promise<SnapshotSource | CheckedSnapshot>;
-  /** The files of this node that go with the backup. */
-  readonly inclusion?: Inclusion | undefined;
   /**
    * When a scheduled backup was due, in milliseconds since the Unix epoch. No backup is made if the
    * cluster has one since then.
    */
   readonly due?: number | undefined;
   readonly signal: AbortSignal;
-  readonly onProgress?: RunBackupOptions['onProgress'];
   readonly onEvent: (event: BackupEvent) => void;
   /** Writes the metrics. The outcome is undefined if the backup failed. */
   readonly record: (outcome: Outcome | undefined) => void | Promise<void>;
 }
 
-export interface BackupResult {
-  /**
-   * The new backup or, if a scheduled backup had already been made, that one. The caller must
-   * check it with `backupShortfalls`.
-   */
-  readonly manifest: Manifest;
+/**
+ * The new backup or, if a scheduled backup had already been made, that one. The caller must check
+ * it with `backupShortfalls`.
+ */
+export interface BackupResult extends StoredBackup {
   /**
    * Why files were not included, the metrics not written or old backups not removed. The snapshot is
    * stored anyway.
    */
   readonly laterFailures: readonly unknown[];
-  readonly files: IncludedFiles | undefined;
 }
 
 /**
@@ -106,10 +88,11 @@ export interface BackupResult {
  * `backup follow` and the server all make their backups here.
  * @throws the errors of {@link runBackup}, if there is no new backup
  */
-export async function makeBackup(job: BackupJob): Promise<BackupResult> {
-  const { store, signal, onEvent } = job;
-  const record = async (outcome: Outcome | undefined): Promise<void> => job.record(outcome);
-  const { manifest, earlier, newer, files } = await backUpIfDue(job).catch(
+export async function makeBackup(job: BackupJob, run: BackupRun): Promise<BackupResult> {
+  const { store } = job;
+  const { signal, onEvent } = run;
+  const record = async (outcome: Outcome | undefined): Promise<void> => run.record(outcome);
+  const { manifest, earlier, newer, files } = await backUpIfDue(job, run).catch(
     async (error: unknown) => {
       if (signal.aborted) throw error;
       await record(undefined).catch((refusal: unknown) => {
@@ -140,7 +123,7 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
   for (const warning of warnings) {
     if (warning !== undefined) onEvent({ kind: 'warning', warning });
   }
-  await applyRetention(job, manifest).catch(remember);
+  await applyRetention(job, manifest, onEvent).catch(remember);
   if (store.isRemote) await readCatalog(store, { index: 'update' }).catch(unlessRefused);
   return { manifest, laterFailures, files };
 }
@@ -152,8 +135,9 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
  * @throws StoreError
  */
 export async function applyRetention(
-  { store, retention, onEvent }: Pick<BackupJob, 'store' | 'retention' | 'onEvent'>,
+  { store, retention }: Pick<BackupJob, 'store' | 'retention'>,
   latest: Manifest,
+  onEvent: BackupRun['onEvent'],
 ): Promise<readonly Pruned[]> {
   if (retention === undefined) return [];
   const { withinMillis } = retention;
@@ -205,24 +189,23 @@ function newKeyWarning(earlier: readonly Chain[], latest: Manifest): string | un
   return `this backup needs the key ${keyText(latest)}, but the one before needs ${known.at(-1)}; keep both`;
 }
 
-interface MadeBackup {
-  readonly manifest: Manifest;
+interface MadeBackup extends StoredBackup {
   /** The backups before it. Undefined if it is not new. */
-  readonly earlier?: readonly Chain[];
+  readonly earlier?: readonly Chain[] | undefined;
   /** The store's latest backup, if this one is from an older file. */
   readonly newer?: Manifest | undefined;
-  readonly files: IncludedFiles | undefined;
 }
 
 /** Makes a backup, unless the store already has the scheduled one, or the snapshot file. */
-async function backUpIfDue(job: BackupJob): Promise<MadeBackup> {
-  const { store, keys, environment, due, inclusion, onEvent } = job;
+async function backUpIfDue(job: BackupJob, run: BackupRun): Promise<MadeBackup> {
+  const { store, keys, environment, inclusion } = job;
+  const { due, onEvent } = run;
   // The order matters here: the store is listed first, and then the member is chosen and proves to
   // be up to date. The member must therefore have every revision that the listing shows, or else
   // the cluster has lost data. In the other order, a backup follower could store newer revisions in
   // between, and a healthy cluster would seem to have lost them.
   const [listed] = await Promise.allSettled([latestChains(store)]);
-  const source = await job.source();
+  const source = await run.source();
   if (listed.status === 'rejected' && !isFileRefusal(listed.reason)) throw listed.reason;
   const chains = listed.status === 'fulfilled' ? listed.value : [];
   await store.prepare();
@@ -231,7 +214,7 @@ async function backUpIfDue(job: BackupJob): Promise<MadeBackup> {
     onEvent({ kind: 'warning', warning });
   }
   const secret = keys && (await machineSecret(nodeFs, nodeRandom, machineSecretPath(environment)));
-  if ('path' in source) return importSnapshot(job, source, secret);
+  if ('path' in source) return importSnapshot(job, run, source, secret);
   if (due !== undefined) {
     // A backup that is dated after now does not count: it was made while a clock was wrong.
     const latest = await latestBackup(store, source.clusterId.toString(16), nodeClock.wallMillis());
@@ -242,7 +225,7 @@ async function backUpIfDue(job: BackupJob): Promise<MadeBackup> {
       return { manifest: made, files: await inclusion?.store(store, made) };
   }
   if (source.warning !== undefined) onEvent({ kind: 'warning', warning: source.warning });
-  const made = await storeBackup(job, { source, secret, earlier: chains });
+  const made = await storeBackup(job, run, { source, secret, earlier: chains });
   if (!chains.some(({ manifest }) => manifest.imported?.is_id_derived)) return made;
   // The backup may have corrected the cluster ids of imported files.
   const current = await latestChains(store);
@@ -254,13 +237,14 @@ async function backUpIfDue(job: BackupJob): Promise<MadeBackup> {
 
 async function importSnapshot(
   job: BackupJob,
+  run: BackupRun,
   file: CheckedSnapshot,
   secret: Uint8Array | undefined,
 ): Promise<MadeBackup> {
-  const imported = await planImport(file, { ...job, secret });
+  const imported = await planImport(job, file, secret);
   const { existing, source, earlier, newer } = imported;
   if (existing !== undefined) {
-    job.onEvent({ kind: 'present', manifest: existing });
+    run.onEvent({ kind: 'present', manifest: existing });
     // The files of the first import are closer to the snapshot than today's.
     return {
       manifest: existing,
@@ -268,25 +252,23 @@ async function importSnapshot(
       files: await job.inclusion?.store(job.store, existing, true),
     };
   }
-  const made = await storeBackup(job, { source, secret, earlier, imported });
+  const made = await storeBackup(job, run, { source, secret, earlier, imported });
   const ageMillis = nodeClock.wallMillis() - imported.millis;
   if (made.files?.archive !== undefined && ageMillis > DAY) {
     const warning = `the snapshot is ${lengthText(ageMillis)} older than the included files, whose keys or token may have changed since`;
-    job.onEvent({ kind: 'warning', warning });
+    run.onEvent({ kind: 'warning', warning });
   }
   return { ...made, newer };
 }
 
+/** Gives {@link runBackup} this machine's disk and clock, and a temporary file. */
 async function storeBackup(
   job: BackupJob,
-  origin: Pick<RunBackupOptions, 'source' | 'secret' | 'imported'> & { earlier: readonly Chain[] },
+  run: BackupRun,
+  origin: Pick<Draft, 'source' | 'secret' | 'earlier' | 'imported'>,
 ): Promise<MadeBackup> {
-  const { store, keys, inclusion, signal, onProgress } = job;
-  let files: IncludedFiles | undefined;
-  const storeFiles = async (name: string, revision: number): Promise<string | undefined> => {
-    files = await inclusion?.store(store, { name, revision });
-    return files?.archive?.file;
-  };
+  const { signal } = run;
+  const onWarning = (warning: string): void => run.onEvent({ kind: 'warning', warning });
   const temporary = await snapshotDirectory(job);
   const temporaryPath = join(temporary.path, 'snapshot');
   // On abort, remove the temporary file at once, because a server may terminate this thread before
@@ -294,22 +276,8 @@ async function storeBackup(
   const remove = (): void => void nodeFs.remove(`${temporaryPath}.part`).catch(() => {});
   signal.addEventListener('abort', remove, { once: true });
   try {
-    const manifest = await runBackup({
-      fs: nodeFs,
-      clock: nodeClock,
-      ...origin,
-      leftBackup: job.leftBackup,
-      store,
-      compression: job.compression,
-      tags: job.tags,
-      keys,
-      withoutEncryption: job.withoutEncryption,
-      storeFiles,
-      temporaryPath,
-      onProgress,
-      signal,
-    });
-    return { manifest, earlier: origin.earlier, files };
+    const draft = { ...run, ...origin, fs: nodeFs, clock: nodeClock, temporaryPath, onWarning };
+    return { ...(await runBackup(job, draft)), earlier: origin.earlier };
   } finally {
     signal.removeEventListener('abort', remove);
     await temporary.remove();

@@ -8,24 +8,26 @@ import { claimName } from '../../stores/claims.js';
 import { laterNames } from '../backup-order.js';
 import { writeManifest } from '../catalog.js';
 import { OwnKeys } from '../encryption/key-ids.js';
+import type { IncludedFiles } from '../included/inclusion.js';
 import { keyKindOf, type Manifest } from '../manifest.js';
-import { type Protection, requireEncryption } from '../plain-backups.js';
+import { requireEncryption } from '../plain-backups.js';
 import type { Chain } from '../segments/chain.js';
 import { placedManifest } from '../timelines/continuity.js';
 import { withConfirmedIds } from './imported-cluster.js';
+import type { BackupJob } from './job.js';
 import type { ImportPlan } from './snapshot-import.js';
-import { type StoreSnapshotOptions, storeSnapshot } from './store-snapshot.js';
+import { type Capture, storeSnapshot } from './store-snapshot.js';
 
 /*
- * Stores one full backup: claims its name, has `store-snapshot.ts` store the snapshot, and then
- * writes the manifest. After a failure nothing is left. `make-backup.ts` calls it, and does what
- * comes before and after.
+ * Stores one full backup: claims its name, has `store-snapshot.ts` store the snapshot, adds the
+ * included files, and then writes the manifest. After a failure nothing is left. `make-backup.ts`
+ * calls it, and does what comes before and after.
  */
 
-export interface RunBackupOptions extends StoreSnapshotOptions, Protection {
+/** What is known about a backup when its snapshot is about to be taken. */
+export interface Draft extends Capture {
   readonly clock: Clock;
-  readonly tags?: readonly string[] | undefined;
-  /** See `BackupJob.leftBackup`. */
+  /** See `BackupRun.leftBackup`. */
   readonly leftBackup?: string | undefined;
   /**
    * The latest backups of the store, oldest first. They must have been listed before `source` was
@@ -34,12 +36,15 @@ export interface RunBackupOptions extends StoreSnapshotOptions, Protection {
   readonly earlier?: readonly Chain[] | undefined;
   /** Set if the snapshot comes from a file, and not from a running member. */
   readonly imported?: Pick<ImportPlan, 'millis' | 'place'> | undefined;
-  /** Stores the included files, and returns the name of their archive if there is one. */
-  readonly storeFiles?:
-    | ((name: string, revision: number) => Promise<string | undefined>)
-    | undefined;
+  readonly onWarning: (warning: string) => void;
   /** Where the uncompressed, unencrypted snapshot is kept until the backup is complete. */
   readonly temporaryPath: string;
+}
+
+export interface StoredBackup {
+  readonly manifest: Manifest;
+  /** Undefined if the job includes no files. */
+  readonly files: IncludedFiles | undefined;
 }
 
 /**
@@ -50,11 +55,12 @@ export interface RunBackupOptions extends StoreSnapshotOptions, Protection {
  * @throws StoreError, MissingEncryptionError
  * @throws what snapshotFacts throws if the member's database is damaged
  */
-export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
-  const { fs, clock, source, store, temporaryPath, signal, imported, earlier = [] } = options;
-  const files = await store.list();
-  await requireEncryption(options, files, clock);
-  const keyIds = await new OwnKeys(store, options.keys).ids(earlier.map((each) => each.manifest));
+export async function runBackup(job: BackupJob, draft: Draft): Promise<StoredBackup> {
+  const { store, keys, tags, inclusion } = job;
+  const { fs, clock, source, temporaryPath, signal, imported, earlier = [] } = draft;
+  const listing = await store.list();
+  await requireEncryption(job, listing, clock);
+  const keyIds = await new OwnKeys(store, keys).ids(earlier.map((each) => each.manifest));
   // Both clocks are read together, because the start plus the duration must give the end.
   const [startedWallMillis, startedMillis] = [
     imported?.millis ?? clock.wallMillis(),
@@ -71,8 +77,8 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   });
   const { name, startedAt } = claimed;
   try {
-    const stored = await storeSnapshot(name, { file: snapshot, growth }, options);
-    const archive = await options.storeFiles?.(name, stored.revision);
+    const stored = await storeSnapshot(job, draft, name, { file: snapshot, growth });
+    const files = await inclusion?.store(store, { name, revision: stored.revision });
     const described: Manifest = {
       name,
       startedAt: startedAt.toISOString(),
@@ -83,20 +89,20 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
       memberId: source.memberId.toString(16),
       serverVersion: source.serverVersion,
       ...stored,
-      ...(options.keys === undefined
+      ...(keys === undefined
         ? {}
-        : { hashKv: undefined, key_kind: keyKindOf(options.keys), key_ids: keyIds }),
+        : { hashKv: undefined, key_kind: keyKindOf(keys), key_ids: keyIds }),
       raftTerm: stored.raftTerm || source.raftTerm,
-      made_after: laterNames(files, startedAt.getTime()),
+      made_after: laterNames(listing, startedAt.getTime()),
       ...(source.quotaBytes && { quota_bytes: source.quotaBytes }),
       ...(await membersField(fs, snapshot.partPath)),
       ...(source.hasV2Keys && { omits_v2_keys: true }),
       ...(source.doubt && { doubt: source.doubt }),
-      ...(options.tags?.length ? { tags: options.tags } : {}),
-      ...(archive && { included_files: archive }),
+      ...(tags?.length ? { tags } : {}),
+      ...(files?.archive && { included_files: files.archive.file }),
       verification: {},
     };
-    const backup = { ...options, manifest: described, snapshot: snapshot.partPath };
+    const backup = { ...draft, store, keys, manifest: described, snapshot: snapshot.partPath };
     const manifest =
       imported === undefined
         ? await placedManifest(backup, await withConfirmedIds(backup, earlier))
@@ -105,7 +111,7 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
     // The claim is the hidden file that has reserved the name (`claims.ts`). A failure to remove it
     // is ignored: it does not affect a complete backup, and a later backup cleans it up.
     await claimed.release().catch(() => {});
-    return manifest;
+    return { manifest, files };
   } catch (error) {
     // Remove the backup, because a file may have been published although the store reported an
     // error. If the store refuses to remove the file, the claim stays: the file is not listed, and

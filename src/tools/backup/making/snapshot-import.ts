@@ -4,11 +4,10 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { chunksOfFile } from '../../../storage/file-chunks.js';
 import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
-import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
 import { storedAlarms } from '../../files/database/stored-alarms.js';
 import type { SnapshotPart, SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { damagePhrase } from '../../replay/examination/file-verdict.js';
-import { type BackupStore, unlessRefused } from '../../stores/store.js';
+import { unlessRefused } from '../../stores/store.js';
 import { isInFuture } from '../backup-order.js';
 import { OwnKeys } from '../encryption/key-ids.js';
 import { readInventory } from '../inventory.js';
@@ -20,6 +19,7 @@ import { type NewBackup, placedManifest } from '../timelines/continuity.js';
 import { matchSamples } from '../timelines/row-sample.js';
 import { timelinesOf, timelineWith } from '../timelines.js';
 import { clusterOfSnapshot, type SnapshotCluster } from './imported-cluster.js';
+import type { BackupJob } from './job.js';
 import { isUpperBound, type SnapshotTime, snapshotTime, type TimeClues } from './snapshot-time.js';
 
 /*
@@ -77,13 +77,6 @@ async function doubtOfFile(path: string): Promise<string | undefined> {
   return isCorrupt ? 'the snapshot has a CORRUPT alarm' : undefined;
 }
 
-export interface ImportRequest {
-  readonly store: BackupStore;
-  readonly keys: EncryptionKeys | undefined;
-  readonly tags?: readonly string[] | undefined;
-  readonly secret: Uint8Array | undefined;
-}
-
 /** Where a snapshot file goes in a store. */
 export interface ImportPlan {
   /** Set if the store has this very snapshot, as it is asked for. */
@@ -104,16 +97,17 @@ export interface ImportPlan {
 
 /** @throws StoreError */
 export async function planImport(
+  job: BackupJob,
   file: CheckedSnapshot,
-  request: ImportRequest,
+  secret: Uint8Array | undefined,
 ): Promise<ImportPlan> {
-  const { chains } = await readInventory(request.store);
-  const relative = file.original ?? (await backupOfSameCluster(file, chains, request));
+  const { chains } = await readInventory(job.store);
+  const relative = file.original ?? (await backupOfSameCluster(file, chains, secret));
   const clusterId = relative?.clusterId ?? file.cluster.derivedId;
   const own = chains.filter(({ manifest }) => manifest.clusterId === clusterId);
 
   // A job that imports one stale file again and again must not seem to make fresh backups.
-  const twin = await twinOf(file, own, request);
+  const twin = await twinOf(file, own, secret);
   const isRepeated =
     twin !== undefined &&
     (file.time.source !== 'flag' || Date.parse(twin.startedAt) === file.time.millis);
@@ -127,7 +121,7 @@ export async function planImport(
   };
   const before = own.findLast((chain) => earlier.includes(chain))?.manifest;
   return {
-    existing: isRepeated && (await meets(twin, request)) ? twin : undefined,
+    existing: isRepeated && (await meets(twin, job)) ? twin : undefined,
     source: sourceOf(file, clusterId, before),
     millis,
     earlier,
@@ -143,7 +137,7 @@ export async function planImport(
 async function backupOfSameCluster(
   { path, cluster, time }: CheckedSnapshot,
   chains: readonly Chain[],
-  { secret }: ImportRequest,
+  secret: Uint8Array | undefined,
 ): Promise<Manifest | undefined> {
   const distance = ({ startedAt }: Manifest): number =>
     Math.abs(Date.parse(startedAt) - time.millis);
@@ -161,7 +155,7 @@ async function backupOfSameCluster(
 async function twinOf(
   { path, facts }: CheckedSnapshot,
   chains: readonly Chain[],
-  { secret }: ImportRequest,
+  secret: Uint8Array | undefined,
 ): Promise<Manifest | undefined> {
   const compared = ['revision', 'compactRevision', 'raftIndex', 'keys', 'hashKv'] as const;
   const twin = chains.findLast(({ manifest }) =>
@@ -180,10 +174,7 @@ async function hasOtherRows(
 }
 
 /** Whether a backup is intact, and has the tags and the encryption keys that a new one would get. */
-async function meets(
-  manifest: Manifest,
-  { store, keys, tags = [] }: ImportRequest,
-): Promise<boolean> {
+async function meets(manifest: Manifest, { store, keys, tags = [] }: BackupJob): Promise<boolean> {
   return (
     problemOf(manifest) === undefined &&
     tags.every((tag) => hasTag(manifest, tag)) &&

@@ -3,18 +3,17 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import type { FileGrowth } from '../../../storage/file-growth.js';
 import { SnapshotChecksumError, verifyHash } from '../../../storage/snap/snapshot-checksum.js';
 import { BLOCK_BYTES } from '../../archives/compression.js';
-import type { Compression } from '../../archives/compression-kind.js';
-import type { EncryptionKeys } from '../../encryption/encryption-keys.js';
 import { type SnapshotFile, SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
 import type { SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { snapshotFile } from '../../stores/file-names.js';
-import type { BackupStore, UnpublishedFile } from '../../stores/store.js';
+import type { UnpublishedFile } from '../../stores/store.js';
 import { latestBackup } from '../catalog.js';
 import { ContentHash, fingerprintOf } from '../content-hash.js';
 import type { BackupFile, Manifest } from '../manifest.js';
 import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
 import { packed } from '../snapshot-stream.js';
 import { RowSample } from '../timelines/row-sample.js';
+import type { BackupJob } from './job.js';
 
 /*
  * Downloads the snapshot of a member into a temporary file, checks it, and puts it into a store.
@@ -22,14 +21,10 @@ import { RowSample } from '../timelines/row-sample.js';
  * calls this, and then writes the manifest.
  */
 
-export interface StoreSnapshotOptions {
+/** The snapshot that one backup takes. */
+export interface Capture {
   readonly fs: Fs;
   readonly source: SnapshotSource;
-  readonly store: BackupStore;
-  /** Default: gzip. */
-  readonly compression?: Compression | undefined;
-  /** The keys that encrypt the backup; undefined for an unencrypted backup. */
-  readonly keys?: EncryptionKeys | undefined;
   /** Called from time to time with the bytes fetched and the total. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   /**
@@ -66,14 +61,16 @@ export interface Download {
  * @throws what snapshotFacts throws if the snapshot is damaged
  */
 export async function storeSnapshot(
+  job: BackupJob,
+  capture: Capture,
   name: string,
   download: Download,
-  options: StoreSnapshotOptions,
 ): Promise<StoredSnapshot> {
-  const { fs, source, store, keys, secret, compression = 'gzip' } = options;
+  const { store, keys, compression } = job;
+  const { fs, source, secret } = capture;
   const { file, growth } = download;
-  const latest = await sharableBackup(options);
-  const steps = new Steps(growth, options.signal);
+  const latest = await sharableBackup(job, capture);
+  const steps = new Steps(growth, capture.signal);
   const fileName = snapshotFile(name, keys !== undefined, compression);
   let stored: UnpublishedFile | undefined;
   const pack = async (): Promise<Pick<BackupFile, 'bytes' | 'sha256'>> => {
@@ -86,7 +83,7 @@ export async function storeSnapshot(
     // backup.
     const isChanged = latest === undefined || (source.revision ?? 0) > latest.revision;
     let packing = isChanged ? steps.start(pack()) : undefined;
-    await steps.start(fetchSnapshot(download, options, steps.signal));
+    await steps.start(fetchSnapshot(download, capture, steps.signal));
     // The hash of a large snapshot is checked on a worker thread, so it does not delay the check of
     // the pages, which uses only one core.
     const hashing = steps.start(checkHash(download));
@@ -160,13 +157,10 @@ class Steps {
 }
 
 /** Returns the latest backup, if its file can be shared in case the data is the same. */
-async function sharableBackup({
-  store,
-  source,
-  keys,
-  secret,
-  compression,
-}: StoreSnapshotOptions): Promise<Manifest | undefined> {
+async function sharableBackup(
+  { store, keys, compression }: BackupJob,
+  { source, secret }: Capture,
+): Promise<Manifest | undefined> {
   if (keys !== undefined && secret === undefined) return undefined;
   const latest = await latestBackup(store, source.clusterId.toString(16));
   if (latest?.content === undefined) return undefined;
@@ -177,7 +171,7 @@ async function sharableBackup({
 
 async function fetchSnapshot(
   { file, growth }: Download,
-  { source, onProgress }: StoreSnapshotOptions,
+  { source, onProgress }: Capture,
   signal: AbortSignal,
 ): Promise<void> {
   for await (const { blob, remainingBytes } of source.snapshot(signal)) {

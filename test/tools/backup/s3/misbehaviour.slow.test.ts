@@ -6,11 +6,10 @@ import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { newPartPath } from '../../../../src/base/platform/files/temporary-names.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
-import { runBackup } from '../../../../src/tools/backup/making/run-backup.js';
 import { removeExpired } from '../../../../src/tools/backup/retention/prune.js';
 import type { BackupStore } from '../../../../src/tools/stores/store.js';
 import { isolateFromAws } from '../../../support/aws-isolation.js';
-import { snapshotImage, sourceOf } from '../support.js';
+import { snapshotImage, sourceOf, storeBackup } from '../support.js';
 import { type Fault, mockBucket, type Operation, refuse } from './mock-bucket.js';
 import { contentOf, hurriedClock, open, put } from './stores.js';
 
@@ -212,7 +211,7 @@ describe('a strict service', () => {
 });
 
 function backUp(store: BackupStore, day: number) {
-  return runBackup({
+  return storeBackup({
     fs: nodeFs,
     clock: { ...nodeClock, wallMillis: () => Date.UTC(2026, 0, day) },
     source: sourceOf(snapshotImage(day)),

@@ -3,7 +3,6 @@ import { newPartPath } from '../../../../src/base/platform/files/temporary-names
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import type { RecoveryTarget } from '../../../../src/base/recovery-target.js';
 import type { Client } from '../../../../src/client/client.js';
-import { runBackup } from '../../../../src/tools/backup/making/run-backup.js';
 import { Follower } from '../../../../src/tools/backup/segments/follower.js';
 import type { FollowerEvent } from '../../../../src/tools/backup/segments/follower-options.js';
 import { rebuildDatabase } from '../../../../src/tools/backup/segments/rebuild-database.js';
@@ -19,7 +18,7 @@ import type {
 import { memberSource } from '../../../../src/tools/files/snapshots/snapshot-source.js';
 import { DirectoryStore } from '../../../../src/tools/stores/directory-store.js';
 import { SimulatedFs } from '../../../support/simulated-fs.js';
-import { readChains } from '../support.js';
+import { readChains, storeBackup } from '../support.js';
 
 const REBUILT = '/temporary';
 
@@ -78,7 +77,7 @@ export class FollowedCluster {
   }
 
   async #backUp(client: Client, signal: AbortSignal) {
-    return runBackup({
+    return storeBackup({
       fs: this.fs,
       clock: nodeClock,
       source: await memberSource(client, () => ({})),

@@ -159,9 +159,8 @@ describe("a follower's window", () => {
   it('moves on without a warning', async () => {
     const store = await MemoryStore.with(...DAYS.map(marked));
     const events: unknown[] = [];
-    await applyRetention(
-      { store, retention: { rules: [] }, onEvent: (event) => events.push(event) },
-      marked(20).manifest,
+    await applyRetention({ store, retention: { rules: [] } }, marked(20).manifest, (event) =>
+      events.push(event),
     );
     expect(events).toEqual([{ kind: 'removed', count: 1 }]);
   });

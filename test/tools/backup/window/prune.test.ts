@@ -197,8 +197,9 @@ describe('after a backup', () => {
       const onEvent = (event: BackupEvent) =>
         event.kind === 'warning' && warnings.push(event.warning);
       await applyRetention(
-        { store, retention: { rules: [], withinMillis }, onEvent },
+        { store, retention: { rules: [], withinMillis } },
         LATEST.manifest,
+        onEvent,
       );
       expect(warnings).toEqual(expected.map((pattern) => expect.stringMatching(pattern)));
     },

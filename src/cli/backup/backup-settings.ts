@@ -1,23 +1,27 @@
 import type { FlagValues } from '../../base/flags/declaration.js';
-import type { DestinationOptions } from '../../tools/backup/making/back-up.js';
+import { compressionOf } from '../../tools/archives/compression-kind.js';
+import type { BackupSettings } from '../../tools/backup/making/back-up.js';
 import { KUBEADM_MANIFESTS } from '../../tools/pods/node-layout.js';
 import type { Context } from '../frame/connection/contexts-file.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { decryptionKeysOf, type ENCRYPTION_FLAGS, encryptionKeysOf } from '../sources/key-flags.js';
 import { keyFilesOf, staticPodsOf } from './backup-context.js';
+import type { COMPRESSION_FLAG } from './compression-flag.js';
 import type { INCLUDE_FLAGS } from './include-flags.js';
-import { warningsTo } from './store-arguments.js';
+import type { V2_FLAG } from './v2-flag.js';
 
-type DestinationFlags = FlagValues<typeof ENCRYPTION_FLAGS & typeof INCLUDE_FLAGS> & {
+type SettingsFlags = FlagValues<
+  typeof ENCRYPTION_FLAGS & typeof INCLUDE_FLAGS & typeof COMPRESSION_FLAG & typeof V2_FLAG
+> & {
   readonly to: string;
 };
 
-/** Reads the flags that say where `backup run` and `backup follow` write. */
-export function destinationOf(
-  flags: DestinationFlags,
+/** Reads the flags that `backup run` and `backup follow` apply alike. */
+export function backupSettingsOf(
+  flags: SettingsFlags,
   context: Context,
   terminal: Terminal,
-): DestinationOptions {
+): BackupSettings {
   const hasKey = context.identity !== undefined || context['passphrase-file'] !== undefined;
   const read = () => decryptionKeysOf(keyFilesOf(context), terminal);
   return {
@@ -29,6 +33,8 @@ export function destinationOf(
     staticPods: flags['include-control-plane']
       ? (staticPodsOf(flags) ?? staticPodsOf(context) ?? KUBEADM_MANIFESTS)
       : undefined,
-    onWarning: warningsTo(terminal),
+    compression: compressionOf(flags.compression),
+    withoutV2Keys: flags['without-v2-keys'],
+    environment: terminal.environment,
   };
 }
