@@ -1,6 +1,7 @@
-import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { boolFlag, type Flag, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { shownText } from '../../base/shown-key.js';
+import { logSources } from '../../cli/backup/log-backups.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -24,6 +25,7 @@ import {
   type ResolvedKeys,
 } from '../../cli/sources/key-or-source.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
+import { LOCATIONS } from '../../cli/sources/source-flags.js';
 import { documentText, rowWithObjects } from '../../cli/wal/entry-documents.js';
 import { EntryDump } from '../../cli/wal/entry-dump.js';
 import { LOG_FLAGS } from '../../cli/wal/log-flags.js';
@@ -41,9 +43,12 @@ const FLAGS = {
   ...SEARCH_FLAGS,
   key: { ...SEARCH_FLAGS.key, hidden: true },
   ...MEMBER_FLAGS,
-  from: valueFlag('string', '', 'the data directory, WAL directory, file or archive to read', {
-    aliases: ['data-dir'],
-  }),
+  from: valueFlag(
+    LOCATIONS,
+    '',
+    'the data directory, WAL directory, file or archive to read; repeat it for a directory or bucket of backups that have its times',
+    { aliases: ['data-dir'] },
+  ),
   ...VIEW_FLAGS,
   ...SELECTION_FLAGS,
   kind: valueFlag(
@@ -63,6 +68,9 @@ const FLAGS = {
   ...LOG_FLAGS,
 };
 
+/** The command line, with only the log in `from`. */
+type Input = ParsedArguments<Omit<typeof FLAGS, 'from'> & { from: Flag<'string'> }>;
+
 /** Exit code if nothing was found, as for grep. */
 const EXIT_NOTHING = 1;
 
@@ -72,7 +80,7 @@ const USER_NOTE = 'a WAL has no reads, and names users only while authentication
 export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Finds the WAL entries that changed a key';
   static override description =
-    'Prints the WAL entries selected by key, value, kind, user (if authentication was enabled), revision or time (in a WAL of etcdkit, or under Kubernetes). The expiry or revocation of a lease counts as a write of its keys. Each has its outcome, for which the database beside the WAL is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Several files are given as arguments, in place of --from. Also reads the WAL of a running member, and skips corrupt records. A terminal gets one readable line for each entry. In a pipe or with --full, Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the WAL cannot be read.';
+    'Prints the WAL entries selected by key, value, kind, user (if authentication was enabled), revision or time (in a WAL of etcdkit, under Kubernetes, or with the backups that --from or the context names). The expiry or revocation of a lease counts as a write of its keys. Each has its outcome, for which the database beside the WAL is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Several files are given as arguments, in place of --from. Also reads the WAL of a running member, and skips corrupt records. A terminal gets one readable line for each entry. In a pipe or with --full, Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the WAL cannot be read.';
   static override knownAs = ['wal find|search|blame'];
   static override formats = ['simple', 'json', 'k8s', 'yaml'] as const;
   static override hasNumericIds = true;
@@ -82,6 +90,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     '<%= config.bin %> wal grep /app/ --prefix --from default.etcd --kind delete_range,txn --user alice',
     '<%= config.bin %> wal grep --from default.etcd --value db.example.com --only-matching',
     '<%= config.bin %> wal grep --from default.etcd --since 14:00 --until 14:05',
+    '<%= config.bin %> wal grep /app/config --from default.etcd --from /backups --since 1h',
     '<%= config.bin %> wal grep --from default.etcd --outcome refused',
     '<%= config.bin %> wal grep --from default.etcd --rev 1200..1300',
     '# Kubernetes objects\n<%= config.bin %> wal grep --from /var/lib/etcd --namespace shop --kind deploy --name web',
@@ -90,9 +99,17 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
 
-  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags } = input;
+  protected override async execute(typed: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { terminal } = this;
+    const { log: from, backups } = await logSources(
+      typed.flags.from,
+      this.parsedArguments,
+      terminal,
+    ).catch((error: unknown) => {
+      throw grepFailure(error);
+    });
+    const flags = { ...typed.flags, from };
+    const input: Input = { ...typed, flags };
     const { selection, positionals } = objectsOf(input);
     const keys = await keysOf({ ...input, positionals });
     const format = this.requireFormat();
@@ -116,6 +133,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
         const { count, limits, objects } = await grep
           .run(nodeFs, log, {
             decoding,
+            backups,
             findOutcomes: () => display.outcomesOf(log),
             onNotice: (line) => display.tell(`${line}\n`),
             onMatch: (entry, content) => dump.take(entry, content),
@@ -139,7 +157,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
 }
 
 /** The key follows the source, if that is an argument. */
-async function keysOf(input: ParsedArguments<typeof FLAGS>): Promise<ResolvedKeys> {
+async function keysOf(input: Input): Promise<ResolvedKeys> {
   const { flags, positionals } = input;
   if (flags.from === '') return keyOrSource(input, Math.max(1, positionals.length - 1));
   const keys = keysAfterSource(input, flags.from);
@@ -158,7 +176,7 @@ function isOfEntries(word: string): boolean {
  * Returns the selected Kubernetes objects, and the other arguments. An object is named in the place
  * of the key, which follows the source if that is an argument.
  */
-function objectsOf({ flags, positionals }: ParsedArguments<typeof FLAGS>): NamedSelection {
+function objectsOf({ flags, positionals }: Input): NamedSelection {
   const selection = selectionOf({
     ...flags,
     kind: flags.kind.filter((word) => !isOfEntries(word)),
@@ -169,7 +187,7 @@ function objectsOf({ flags, positionals }: ParsedArguments<typeof FLAGS>): Named
 
 /** @throws CommandFailure if the flags are wrong */
 function requestOf(
-  { flags, given }: ParsedArguments<typeof FLAGS>,
+  { flags, given }: Input,
   keys: ChosenKeys,
   selection: GrepRequest['selection'],
 ): GrepRequest {

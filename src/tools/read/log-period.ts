@@ -1,13 +1,14 @@
-import { isVague } from '../../base/time-span.js';
+import { isVague, type TimeEvidence } from '../../base/time-span.js';
 import type { LogOutcomes } from '../../member/replay/outcomes/log-outcomes.js';
 import type { EntryLog } from '../../storage/offline/merged-log.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { MemberLog } from '../replay/outcomes/member-log.js';
 import { loggedTimes } from '../sources/logged-times.js';
 import { recordOf } from '../sources/recorded-times.js';
-import { RevisionChooser } from '../sources/time/choose-revision.js';
+import { noTimesHint, RevisionChooser } from '../sources/time/choose-revision.js';
 import { Chronology } from '../sources/time/chronology.js';
 import type { Moment } from '../sources/time/moment.js';
+import { beyondKnown } from '../sources/time/read-chronology.js';
 
 /** The indexes of log entries; both ends are included. */
 interface Indexes {
@@ -15,10 +16,20 @@ interface Indexes {
   readonly to: number;
 }
 
+/** Reads what backups tell about the times of a log's entries. */
+export type StoredTimes = () => Promise<TimeEvidence>;
+
+const NO_TIMES_HINT = noTimesHint(
+  'with --from, beside the WAL, or with --context after "etcdkit context set --backups"',
+);
+const NO_STORED_TIMES_HINT =
+  'the backups give none; "etcdkit backup follow" records them for the changes that it stores. --rev and --last select entries without times';
+
 export interface PeriodOptions {
   readonly since: Moment | undefined;
   readonly until: Moment | undefined;
   readonly decoding: DecodeOptions;
+  readonly storedTimes: StoredTimes | undefined;
   /** Receives lines for the user: which times are estimates, and what is wrong with the clocks. */
   readonly onNotice: (line: string) => void;
 }
@@ -33,11 +44,14 @@ export interface PeriodOptions {
 export async function entriesOfPeriod(
   log: MemberLog,
   { from, to }: Indexes,
-  { since, until, decoding, onNotice }: PeriodOptions,
+  { since, until, decoding, storedTimes, onNotice }: PeriodOptions,
 ): Promise<Indexes> {
   if (since === undefined && until === undefined) return { from, to };
-  const chronology = await chronologyOfEntries(log, decoding);
-  const chooser = new RevisionChooser('the log', chronology, 0, 'log position');
+  const chronology = await chronologyOfEntries(log, decoding, { storedTimes });
+  const chooser = new RevisionChooser('the log', chronology, 0, {
+    unit: 'log position',
+    noTimesHint: storedTimes === undefined ? NO_TIMES_HINT : NO_STORED_TIMES_HINT,
+  });
   const [start, end] = [since, until].map((moment) => moment && chooser.around(moment));
   for (const note of chooser.notes) onNotice(`Warning: ${note}`);
   for (const estimate of new Set([start?.estimate, end?.estimate])) {
@@ -46,14 +60,17 @@ export async function entriesOfPeriod(
   return { from: Math.max(from, start ? start.low + 1 : 0), to: Math.min(to, end?.high ?? to) };
 }
 
-/**
- * Returns when the requests of a WAL were sent. Their indexes take the place of revisions.
- * @param part some of the entries, with their outcomes. Default: all.
- */
+interface ChronologyOptions {
+  /** Some of the entries, with their outcomes. Default: all. */
+  readonly part?: { readonly entries: EntryLog; readonly outcomes: LogOutcomes };
+  readonly storedTimes?: StoredTimes | undefined;
+}
+
+/** Returns when the requests of a WAL were sent. Their indexes take the place of revisions. */
 export async function chronologyOfEntries(
   log: MemberLog,
   decoding: DecodeOptions,
-  part?: { readonly entries: EntryLog; readonly outcomes: LogOutcomes },
+  { part, storedTimes }: ChronologyOptions = {},
 ): Promise<Chronology> {
   const reader = part?.entries ?? log.reader;
   const { requests, record, leases } = await loggedTimes(reader, {
@@ -62,13 +79,26 @@ export async function chronologyOfEntries(
     datesRequests: true,
     decoding,
   });
-  // etcdkit has exact times. The Lease objects of Kubernetes record when they were renewed, which
-  // gives only estimates. So the Leases are used only for the entries before the first exact time,
-  // which etcd wrote before the member was switched to etcdkit.
+  // etcdkit has exact times. So backups, and the estimates from the renewals of Kubernetes' Leases,
+  // are used only for the entries before the first exact time, which etcd wrote before the member
+  // was switched to etcdkit.
   const exact = [requests.spans[0], record.spans.find((span) => !isVague(span))];
   const firstExact = Math.min(...exact.map((span) => span?.first ?? Number.POSITIVE_INFINITY));
-  const earlier = { ...leases, spans: leases.spans.filter(({ last }) => last < firstExact) };
-  return new Chronology([requests, record, earlier], reader.outline.lastIndex);
+  const earlier = (evidence: TimeEvidence): TimeEvidence => ({
+    ...evidence,
+    spans: evidence.spans.filter(({ last }) => last < firstExact),
+  });
+  const { lastIndex } = reader.outline;
+  if (storedTimes === undefined || !mayHaveChangesBefore(await log.outcomes(), firstExact))
+    return new Chronology([requests, record, earlier(leases)], lastIndex);
+  const recorded = [requests, record, earlier(await storedTimes())];
+  const estimates = beyondKnown(new Chronology(recorded, lastIndex), earlier(leases));
+  return new Chronology([...recorded, estimates], lastIndex);
+}
+
+function mayHaveChangesBefore(outcomes: LogOutcomes, index: number): boolean {
+  const [before] = (Number.isFinite(index) && outcomes.revisionsAround(index)) || [];
+  return before === undefined || before.high > outcomes.revisions.first.low;
 }
 
 /** The first and the last entry whose times are known. */

@@ -15,6 +15,9 @@ export const READ_WARNINGS: Record<string, string[]> = {
   'tools/past/past-reader.ts': [
     'old revisions are read with a paced watch: it is slower, and gives the same changes',
   ],
+  'tools/read/backup-times.ts': [
+    "the context's backups cannot date a log: every entry that may lie in the period is listed, and without any times the command fails",
+  ],
   'tools/read/log-period.ts': [
     'a clock was wrong: every entry that may lie in the period is listed',
   ],

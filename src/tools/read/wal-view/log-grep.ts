@@ -13,7 +13,8 @@ import type { MemberLog } from '../../replay/outcomes/member-log.js';
 import { writeFilter } from '../../wal/entry-search.js';
 import { FoundEntries } from '../../wal/found-entries.js';
 import { withWrites } from '../../wal/written-keys.js';
-import { entriesOfPeriod, type PeriodOptions } from '../log-period.js';
+import type { LogBackups } from '../backup-times.js';
+import { entriesOfPeriod, type PeriodOptions, type StoredTimes } from '../log-period.js';
 import { selectorOfLog } from '../log-selection.js';
 import { MemberSurvey } from './member-survey.js';
 import { type EntryChoice, WalView } from './wal-view.js';
@@ -32,6 +33,8 @@ export interface GrepRequest extends Omit<LogQuery, 'span'> {
 }
 
 interface GrepOptions extends LogSearchOptions, Pick<PeriodOptions, 'decoding' | 'onNotice'> {
+  /** They date the entries for which the log has no exact times. */
+  readonly backups: LogBackups | undefined;
   /** Receives all matches of a summary at once. It is not called if there are none. */
   readonly onSummary: (view: WalView, matches: EntryChoice) => Promise<void>;
 }
@@ -63,19 +66,39 @@ export class LogGrep {
   /** @throws ToolError, SeveralRegistriesError, WalError, ErrnoException */
   async run(fs: Fs, log: MemberLog, options: GrepOptions): Promise<GrepResult> {
     const { decoding } = options;
-    const query = await this.#query(log, options);
+    const storedTimes = this.#storedTimes(log, options);
+    const query = await this.#query(log, options, storedTimes);
     const { objects } = query.search;
     const survey = this.#survey;
     if (survey === undefined) return { ...(await this.#reportEach(log, query, options)), objects };
     const { result, matches } = await this.#findLast(log, query);
     if (result.count > 0) {
       const shown = { ...matches, withReplaced: true, isWantedWrite: writeFilter(query.search) };
-      await options.onSummary(await WalView.of(fs, { log, survey }, decoding), shown);
+      const view = await WalView.of(fs, { log, survey }, decoding, storedTimes);
+      await options.onSummary(view, shown);
     }
     return { ...result, objects };
   }
 
-  async #query(log: MemberLog, { decoding, onNotice }: GrepOptions): Promise<LogQuery> {
+  /** The backups are read at most once, and their large code is loaded only then. */
+  #storedTimes(log: MemberLog, { backups, onNotice }: GrepOptions): StoredTimes | undefined {
+    if (backups === undefined) return undefined;
+    const { period } = this.#request;
+    const [since, until] = [period.since?.millis, period.until?.millis];
+    const moments = [since, until].filter((millis) => millis !== undefined);
+    const request = { moments, listed: this.#survey && { since, until } };
+    let times: ReturnType<StoredTimes> | undefined;
+    return () =>
+      (times ??= import('../backup-times.js').then(({ backupTimes }) =>
+        backupTimes(log, backups, request, onNotice),
+      ));
+  }
+
+  async #query(
+    log: MemberLog,
+    { decoding, onNotice }: GrepOptions,
+    storedTimes: StoredTimes | undefined,
+  ): Promise<LogQuery> {
     const { selection, period, onlyMatching, ...query } = this.#request;
     const objects = selection && (await selectorOfLog(log, selection, decoding));
     const search = { ...query.search, objects };
@@ -83,7 +106,12 @@ export class LogGrep {
       const message = '--only-matching needs --key, --prefix, --value or Kubernetes objects';
       throw new ToolError('invalid-argument', message);
     }
-    const range = await entriesOfPeriod(log, query.range, { ...period, decoding, onNotice });
+    const range = await entriesOfPeriod(log, query.range, {
+      ...period,
+      decoding,
+      storedTimes,
+      onNotice,
+    });
     return { ...query, search, range, span: this.#span };
   }
 

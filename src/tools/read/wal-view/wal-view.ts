@@ -17,7 +17,7 @@ import { MemberLog, type MemberLogOptions } from '../../replay/outcomes/member-l
 import { type RequestedWrite, requestedWrites } from '../../replay/outcomes/requested-writes.js';
 import type { Chronology, TimeBounds } from '../../sources/time/chronology.js';
 import { type WrittenKeys, writtenKeysOf } from '../../wal/written-keys.js';
-import { chronologyOfEntries } from '../log-period.js';
+import { chronologyOfEntries, type StoredTimes } from '../log-period.js';
 import { type DescribedWrite, describeWrite } from './describe-write.js';
 import { EarlierValues } from './earlier-values.js';
 import { MemberSurvey } from './member-survey.js';
@@ -122,6 +122,7 @@ export class WalView {
     fs: Fs,
     opened: Pick<Parts, 'log' | 'survey'> & Partial<Pick<Parts, 'files' | 'entries'>>,
     decoding: DecodeOptions,
+    storedTimes?: StoredTimes,
   ): Promise<WalView> {
     const { log, survey, files = log.reader.files, entries = log.reader } = opened;
     survey.terms.takeOutline(log.reader.outline);
@@ -129,7 +130,10 @@ export class WalView {
     const outcomes = await (entries === log.reader
       ? log.outcomes()
       : LogOutcomes.find(fs, entries, log.facts));
-    const chronology = await chronologyOfEntries(log, decoding, { entries, outcomes });
+    const chronology = await chronologyOfEntries(log, decoding, {
+      part: { entries, outcomes },
+      storedTimes,
+    });
     return new WalView(fs, { log, files, entries, survey, outcomes, chronology }, decoding);
   }
 

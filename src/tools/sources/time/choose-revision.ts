@@ -44,6 +44,28 @@ export function boundsText(bounds: TimeBounds): string {
   return end === undefined ? `after ${start}` : `between ${start} and ${end}`;
 }
 
+/** What the messages of a {@link RevisionChooser} say. */
+interface Wording {
+  /** The word for a revision. A chronology of a log's entries uses "log position". */
+  readonly unit: string;
+  readonly noTimesHint: string;
+}
+
+/**
+ * Returns the advice for a source without times.
+ * @param naming how the command at hand is given backups
+ */
+export function noTimesHint(naming: string): string {
+  return `etcd keeps none; "etcdkit backup follow" records them from then on, as does a member that runs etcdkit. Name its backups ${naming}. "etcdkit history --fields" lists the changes by revision`;
+}
+
+const OF_CLUSTER: Wording = {
+  unit: 'revision',
+  noTimesHint: noTimesHint('with --from, or once with "etcdkit context set --backups"'),
+};
+/** A context adds its backups only to its cluster, and not to files that the user has named. */
+const OF_FILES: Wording = { ...OF_CLUSTER, noTimesHint: noTimesHint('with a further --from') };
+
 /** Finds the revisions of the times that a user names, in one source. */
 export class RevisionChooser {
   readonly chronology: Chronology;
@@ -51,17 +73,20 @@ export class RevisionChooser {
   readonly notes = new Set<string>();
   readonly #name: string;
   readonly #unit: string;
+  readonly #noTimesHint: string;
   readonly #compacted: number;
   /** How far the cluster's clock is ahead of this machine's; 0 if the difference is small. */
   readonly #skewMillis: number;
 
-  /**
-   * @param compacted the oldest revision that can be read
-   * @param unit the word for a revision in messages. A chronology of a log's entries uses "log
-   *   position".
-   */
-  constructor(name: string, chronology: Chronology, compacted: number, unit = 'revision') {
-    this.#unit = unit;
+  /** @param compacted the oldest revision that can be read */
+  constructor(
+    name: string,
+    chronology: Chronology,
+    compacted: number,
+    wording: Wording = OF_CLUSTER,
+  ) {
+    this.#unit = wording.unit;
+    this.#noTimesHint = wording.noTimesHint;
     this.chronology = chronology;
     this.#name = name;
     this.#compacted = compacted;
@@ -99,7 +124,8 @@ export class RevisionChooser {
       if (hasMore) chronology = await readChronology(source, request);
     }
     const { compacted } = revisions;
-    return new RevisionChooser(source.name, chronology, compacted);
+    const wording = source.kind === 'cluster' ? OF_CLUSTER : OF_FILES;
+    return new RevisionChooser(source.name, chronology, compacted, wording);
   }
 
   /**
@@ -170,7 +196,7 @@ export class RevisionChooser {
   #noTimesError(): ToolError {
     const reasons = this.chronology.notes.map((note) => `: ${note}`).join('');
     return new ToolError('failed', `${this.#name} has no times for its ${this.#unit}s${reasons}`, {
-      hint: 'etcd keeps none; "etcdkit backup follow" records them from then on, as does a member that runs etcdkit. Name its backups with --from, or once with "etcdkit context set --backups". "etcdkit history --fields" lists the changes by revision',
+      hint: this.#noTimesHint,
     });
   }
 }

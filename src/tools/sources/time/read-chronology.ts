@@ -18,15 +18,19 @@ export async function readChronology(
   const used: TimeEvidence[] = [];
   let chronology = new Chronology(used, current);
   for await (const evidence of source.times(revisions, request)) {
-    const known = chronology;
-    const addsDetail = ({ first, last, notBefore, notAfter }: TimeSpan): boolean => {
-      const [start, end] = [known.boundsOf(first), known.boundsOf(last)];
-      if (isExact(start) && isExact(end)) return false;
-      return notBefore <= (start.notAfter ?? notBefore) && notAfter >= (end.notBefore ?? 0);
-    };
-    used.push({ ...evidence, spans: evidence.spans.filter(addsDetail) });
+    used.push(beyondKnown(chronology, evidence));
     chronology = new Chronology(used, current);
     if (chronology.isExactAfter(Math.max(1, compacted))) break;
   }
   return chronology;
+}
+
+/** Returns the part of some evidence that agrees with the known times, and may make them finer. */
+export function beyondKnown(known: Chronology, evidence: TimeEvidence): TimeEvidence {
+  const addsDetail = ({ first, last, notBefore, notAfter }: TimeSpan): boolean => {
+    const [start, end] = [known.boundsOf(first), known.boundsOf(last)];
+    if (isExact(start) && isExact(end)) return false;
+    return notBefore <= (start.notAfter ?? notBefore) && notAfter >= (end.notBefore ?? 0);
+  };
+  return { ...evidence, spans: evidence.spans.filter(addsDetail) };
 }
