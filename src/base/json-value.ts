@@ -1,4 +1,4 @@
-import { type JSONVisitor, printParseErrorCode, visit } from 'jsonc-parser';
+import { type JSONVisitor, type ParseErrorCode, printParseErrorCode, visit } from 'jsonc-parser';
 import { type PlainValue, plainObject } from './plain-value.js';
 
 /** Maximum nesting depth. Kubernetes' own objects have fewer than 100 levels. */
@@ -11,7 +11,7 @@ const STRING_ERRORS = ['InvalidCharacter', 'InvalidEscapeCharacter', 'InvalidUni
 const STOP = new Error('the JSON is not read any further');
 
 /** The character index at which parsing failed, and the reason. */
-export interface JsonFault {
+interface JsonFault {
   readonly end: number;
   readonly reason: string;
 }
@@ -47,20 +47,36 @@ function isDeeper(value: PlainValue, depth: number): boolean {
 function readExactly(text: string): JsonValue | undefined {
   const outermost: PlainValue[] = [];
   /** The lists and objects that are open, the innermost last. */
-  const open: object[] = [outermost];
+  const open: object[] = [];
   let name = '';
+  let fault: JsonFault | undefined;
+
+  const stop = (end: number, reason: string): never => {
+    fault ??= { end, reason };
+    throw STOP;
+  };
   const add = (value: PlainValue): void => {
-    const parent = open.at(-1);
+    const parent = open.at(-1) ?? outermost;
     if (Array.isArray(parent)) parent.push(value);
     else (parent as Record<string, PlainValue>)[name] = value;
   };
-  const begin = (container: PlainValue & object): void => {
+  const begin = (container: PlainValue & object, offset: number): void => {
+    // This also keeps the library, which is recursive, from overflowing the stack.
+    if (open.length === MAX_DEPTH) stop(offset, `more than ${MAX_DEPTH} levels`);
     add(container);
     open.push(container);
   };
-  const fault = visitJson(text, {
-    onObjectBegin: () => begin(plainObject([])),
-    onArrayBegin: () => begin([]),
+  const onError = (code: ParseErrorCode, offset: number, length: number): void => {
+    const error = printParseErrorCode(code);
+    const reason = 'damaged JSON';
+    if (error === 'UnexpectedEndOfString') fault ??= { end: offset + length, reason };
+    else if (STRING_ERRORS.includes(error)) fault ??= { end: offset, reason };
+    else if (open.length > 0 || offset === text.length) stop(offset, reason);
+    else stop(offset, 'text after the JSON value');
+  };
+  const visitor: JSONVisitor = {
+    onObjectBegin: (offset) => begin(plainObject([]), offset),
+    onArrayBegin: (offset) => begin([], offset),
     onObjectEnd: () => open.pop(),
     onArrayEnd: () => open.pop(),
     onObjectProperty: (property) => {
@@ -68,7 +84,14 @@ function readExactly(text: string): JsonValue | undefined {
     },
     onLiteralValue: (value, offset, length) =>
       add(typeof value === 'number' ? numberOf(text.slice(offset, offset + length)) : value),
-  });
+    onError,
+  };
+
+  try {
+    visit(text, visitor, { disallowComments: true });
+  } catch (error) {
+    if (error !== STOP) throw error;
+  }
   const [value] = outermost;
   return value === undefined ? undefined : { value, fault };
 }
@@ -76,50 +99,4 @@ function readExactly(text: string): JsonValue | undefined {
 function numberOf(text: string): number | bigint {
   const number = Number(text);
   return !Number.isSafeInteger(number) && /^-?\d+$/.test(text) ? BigInt(text) : number;
-}
-
-/**
- * Passes the tokens of strict JSON to a visitor, until the structure is damaged or nested too deeply
- * for the library, which is recursive. Returns the first fault.
- */
-export function visitJson(text: string, visitor: JSONVisitor): JsonFault | undefined {
-  let fault: JsonFault | undefined;
-  let depth = 0;
-  const stop = (end: number, reason: string): never => {
-    fault ??= { end, reason };
-    throw STOP;
-  };
-  const opening =
-    (listener: JSONVisitor['onArrayBegin']): NonNullable<typeof listener> =>
-    (offset, ...others) => {
-      if (++depth > MAX_DEPTH) stop(offset, `more than ${MAX_DEPTH} levels`);
-      listener?.(offset, ...others);
-    };
-  const closing =
-    (listener: JSONVisitor['onArrayEnd']): NonNullable<typeof listener> =>
-    (...place) => {
-      depth--;
-      listener?.(...place);
-    };
-  const onError: JSONVisitor['onError'] = (code, offset, length) => {
-    const error = printParseErrorCode(code);
-    const reason = 'damaged JSON';
-    if (error === 'UnexpectedEndOfString') fault ??= { end: offset + length, reason };
-    else if (STRING_ERRORS.includes(error)) fault ??= { end: offset, reason };
-    else stop(offset, depth === 0 && offset < text.length ? 'text after the JSON value' : reason);
-  };
-  const bounded: JSONVisitor = {
-    ...visitor,
-    onObjectBegin: opening(visitor.onObjectBegin),
-    onArrayBegin: opening(visitor.onArrayBegin),
-    onObjectEnd: closing(visitor.onObjectEnd),
-    onArrayEnd: closing(visitor.onArrayEnd),
-    onError,
-  };
-  try {
-    visit(text, bounded, { disallowComments: true });
-  } catch (error) {
-    if (error !== STOP) throw error;
-  }
-  return fault;
 }

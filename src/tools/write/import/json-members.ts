@@ -1,9 +1,13 @@
-import { type JsonFault, visitJson } from '../../../base/json-value.js';
+import { createScanner } from 'jsonc-parser';
+import { readJson } from '../../../base/json-value.js';
 
 /*
  * Finds out what `JSON.parse` does not tell about an object: how its numbers were written, which
  * names repeat, and where a member or an error is.
  */
+
+/** Matches the first character of such a token. */
+const NUMBER_OR_BOOLEAN = /[-\dtf]/;
 
 interface Member {
   readonly name: string;
@@ -12,23 +16,26 @@ interface Member {
   written?: string;
 }
 
-/** Returns the top-level members of an object, up to a fault. */
-export function membersIn(text: string): {
-  readonly members: readonly Member[];
-  readonly fault: JsonFault | undefined;
-} {
+/** Returns the top-level members of an object that is valid JSON. */
+export function membersIn(text: string): readonly Member[] {
   const members: Member[] = [];
-  const fault = visitJson(text, {
-    onObjectProperty: (name, offset, _length, _line, _column, path) => {
-      if (path().length === 0) members.push({ name, offset });
-    },
-    onLiteralValue: (value, offset, length, _line, _column, path) => {
+  const scanner = createScanner(text, true);
+  let depth = 0;
+  let previous = '';
+  for (scanner.scan(); scanner.getTokenOffset() < text.length; scanner.scan()) {
+    const offset = scanner.getTokenOffset();
+    const first = text.charAt(offset);
+    if (first === '{' || first === '[') depth++;
+    else if (first === '}' || first === ']') depth--;
+    else if (depth === 1 && first === '"' && previous !== ':') {
+      members.push({ name: scanner.getTokenValue(), offset });
+    } else if (depth === 1 && NUMBER_OR_BOOLEAN.test(first)) {
       const member = members.at(-1);
-      if (typeof value === 'string' || value === null || member === undefined) return;
-      if (path().length === 1) member.written = text.slice(offset, offset + length);
-    },
-  });
-  return { members, fault };
+      if (member !== undefined) member.written = scanner.getTokenValue();
+    }
+    previous = first;
+  }
+  return members;
 }
 
 /**
@@ -36,8 +43,9 @@ export function membersIn(text: string): {
  * the offset of the object's last top-level member named `name`, or else 0.
  */
 export function faultOffset(text: string, name: string | undefined): number {
-  const { members, fault } = membersIn(text);
-  if (fault === undefined) return members.findLast((member) => member.name === name)?.offset ?? 0;
+  const fault = readJson(text)?.fault;
+  if (fault === undefined)
+    return membersIn(text).findLast((each) => each.name === name)?.offset ?? 0;
   // A trailing comma is blamed on the comma, which may be a line above the bracket.
   const before = text.slice(0, fault.end).trimEnd();
   const isClosing = /[\]}]/.test(text.charAt(fault.end));

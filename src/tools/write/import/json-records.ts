@@ -1,4 +1,4 @@
-import { type JsonFault, readJson } from '../../../base/json-value.js';
+import { readJson } from '../../../base/json-value.js';
 import {
   isPlainObject,
   type PlainObject,
@@ -248,13 +248,9 @@ function parsed(text: string): PlainValue {
   }
   if (!LONG_LEASE.test(text)) return record;
   const { value = null, fault } = readJson(text) ?? {};
-  refuseDeepNesting(fault);
-  return value;
-}
-
-/** @param fault the fault of a text that `JSON.parse` has accepted, which can only be its depth */
-function refuseDeepNesting(fault: JsonFault | undefined): void {
+  // The syntax is right, so the fault is the depth.
   if (fault !== undefined) throw new RecordError(`it has ${fault.reason}`);
+  return value;
 }
 
 /**
@@ -265,8 +261,7 @@ function refuseDeepNesting(fault: JsonFault | undefined): void {
 function withTextValues(record: PlainObject, text: string): PlainObject {
   const isMap = isPlainMap(record);
   if (!isMap && !['number', 'bigint', 'boolean'].includes(typeof record.value)) return record;
-  const { members, fault } = membersIn(text);
-  refuseDeepNesting(fault);
+  const members = membersIn(text);
   if (!isMap) {
     return { ...record, value: members.findLast(({ name }) => name === 'value')?.written ?? null };
   }
