@@ -30,6 +30,9 @@ const COMMONJS = {
   supported: { 'dynamic-import': false },
 };
 
+/** ES modules whose default export we use. After `require`, esbuild takes the module for it. */
+const BUNDLED_PACKAGES = ['leven'];
+
 if (!existsSync('dist/aws-sdk.cjs')) {
   console.error('The quick build needs a full build first: npm run build');
   process.exit(1);
@@ -73,6 +76,7 @@ function keepImports({ onResolve }) {
   const { resolve } = createRequire(import.meta.url);
   onResolve({ filter: /./ }, ({ path, importer, kind }) => {
     if (kind === 'entry-point' || importer.includes('node_modules')) return undefined;
+    if (BUNDLED_PACKAGES.includes(path)) return undefined;
     try {
       if (!path.startsWith('.')) resolve(path);
       return { external: true };

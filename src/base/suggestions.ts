@@ -1,6 +1,6 @@
 import leven from 'leven';
 
-/** Maximum edit distance between a mistyped word and a suggested name. A swap is two edits. */
+/** Maximum edit distance between a mistyped word and a suggested name. Swapped letters are two. */
 const MAX_DISTANCE = 2;
 
 /**

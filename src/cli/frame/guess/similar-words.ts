@@ -39,6 +39,7 @@ export function typingErrors(typed: string, word: string): number | undefined {
   return errors <= (typed.length <= SHORT_WORD ? 1 : 2) ? errors : undefined;
 }
 
+/** The edit distance would count this one error as two. */
 function hasSwappedLetters(typed: string, word: string): boolean {
   const at = [...typed].findIndex((letter, index) => letter !== word[index]);
   return at >= 0 && word === typed.slice(0, at) + typed[at + 1] + typed[at] + typed.slice(at + 2);
