@@ -11,7 +11,6 @@ import { PACKAGE_VERSION } from '../base/version.js';
 import { type ConnectDiscovery, DiscoveryError } from '../member/bootstrap/v3-discovery.js';
 import { MemberRemovedError } from '../member/local-member.js';
 import { LostEntriesError } from '../member/repair/lost-entries-error.js';
-import type { TransportKind } from '../protocol/grpc/create-transport.js';
 import { damageIn } from '../storage/backend/backend.js';
 import {
   type BuildInfo,
@@ -33,8 +32,6 @@ export type StopSignal = 'SIGHUP' | 'SIGINT' | 'SIGTERM';
 /** The interface between a server and the process in which it runs. */
 export interface ServeHost {
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** The implementation of the gRPC server if `--grpc-transport` is not set. */
-  readonly transport?: TransportKind;
   readonly build: BuildInfo;
   /** Reads the configuration file; throws if it cannot be read. */
   readonly readFile: ReadConfigFile;
@@ -181,7 +178,6 @@ async function serveOnce(
       platform: { ...nodePlatform, admitConnection: host.admitConnection },
       runtimeVersion: host.build.runtime,
       stdout: host.stdout,
-      transport: host.transport,
       connectDiscovery: host.connectDiscovery,
       readOnlyReason: host.readOnlyReason,
       signal: starting.signal,

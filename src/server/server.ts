@@ -24,11 +24,7 @@ import { publish } from '../member/publish.js';
 import { TimeKeeper } from '../member/times/time-keeper.js';
 import { VersionMonitor } from '../member/version-monitor.js';
 import type { WatchHub } from '../member/watch/watch-hub.js';
-import {
-  type CreateTransport,
-  type TransportKind,
-  transportFactory,
-} from '../protocol/grpc/create-transport.js';
+import { type CreateTransport, transportFactory } from '../protocol/grpc/create-transport.js';
 import { etcdError } from '../protocol/proto/errors.js';
 import { ExpiryWatch } from '../protocol/tls/server/expiry-watch.js';
 import { type Backend, damageIn } from '../storage/backend/backend.js';
@@ -81,8 +77,6 @@ export interface StartServerOptions {
   readonly runtimeVersion: string;
   /** Writes the audit log for `--audit-log=-`. If absent, `--audit-log=-` is an error. */
   readonly stdout?: (text: string) => void;
-  /** The implementation of the gRPC server if `--grpc-transport` is not set. */
-  readonly transport?: TransportKind | undefined;
   /**
    * Set if the server runs on a copy of data that must not change. All writes are then refused with
    * this text as the reason, and leases do not expire.
@@ -273,7 +267,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
   const streams = new OpenStreams();
   const createTransport =
     (await openConnectionThreads({ ...setup, room, tls: tls.client, ports })) ??
-    (await transportFactory(transportKind(setup)));
+    (await transportFactory(config.grpcTransport));
   ports.serveClients(
     createClientHandlers({
       config,
@@ -342,18 +336,14 @@ async function startTracing(
   return tracing;
 }
 
-function transportKind({ config, transport }: Pick<Setup, 'config' | 'transport'>): TransportKind {
-  return (config.grpcTransport ?? transport) === 'grpc-js' ? 'grpc-js' : 'builtin';
-}
-
 /**
  * Returns undefined if the main thread serves all client connections. The threading code is loaded
  * only if it is needed.
  */
 async function openConnectionThreads(
-  options: ThreadedServer & Pick<Setup, 'transport'>,
+  options: ThreadedServer,
 ): Promise<CreateTransport | undefined> {
-  if (!options.config.threads || transportKind(options) !== 'builtin') return undefined;
+  if (!options.config.threads) return undefined;
   const { openClientThreads } = await import('./client-threads.js');
   return openClientThreads(options);
 }

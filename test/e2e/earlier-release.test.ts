@@ -31,7 +31,7 @@ const RELEASES = [
 ];
 
 /** What the changelog lists as removed. The manual has shown none of it. */
-const REMOVED_FIELDS = ['backendBusyBatchMillis'];
+const REMOVED_FIELDS = ['backendBusyBatchMillis', 'backendFreelistType'];
 const REMOVED_FLAG = /^--(at|at-rev|to-revision|to-time|encryption-config|into)=/;
 
 function isRemoved(command: string, word: string): boolean {

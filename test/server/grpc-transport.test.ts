@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:http2';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { processServeHost } from '../../src/cli/serve/serve-host.js';
 import { runServe } from '../../src/server/serve.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -25,13 +25,11 @@ async function isGrpcJs(address: string): Promise<boolean> {
 }
 
 it.each([
-  [[], '', false],
-  [['--grpc-transport=grpc-js'], '', true],
-  [[], 'grpc-js', true],
-  [['--grpc-transport=builtin'], 'grpc-js', false],
-])('with %j and ETCDKIT_TRANSPORT=%j, grpc-js serves: %s', async (flags, variable, expected) => {
-  vi.stubEnv('ETCDKIT_TRANSPORT', variable);
-  onTestFinished(() => void vi.unstubAllEnvs());
+  [[], {}, false],
+  [['--grpc-transport=grpc-js'], {}, true],
+  [[], { ETCD_GRPC_TRANSPORT: 'grpc-js' }, true],
+  [['--grpc-transport=builtin'], {}, false],
+])('with %j and %j, grpc-js serves: %s', async (flags, environment, expected) => {
   const argv = [
     `--data-dir=${await tempDir()}`,
     `--listen-client-urls=${ANY_PORT}`,
@@ -43,7 +41,7 @@ it.each([
   let answer: Promise<boolean> | undefined;
   await runServe(argv, {
     ...processServeHost(),
-    environment: {},
+    environment,
     stderr: () => {},
     onStopSignal: (callback) => {
       stop = () => callback('SIGTERM');

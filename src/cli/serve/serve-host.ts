@@ -32,9 +32,6 @@ export function logsForTerminal(program: ProgramName, isTerminal: boolean): bool
 export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
   return {
     environment: process.env,
-    // ETCDKIT_TRANSPORT=grpc-js changes the default of `--grpc-transport` from etcdkit's own HTTP/2
-    // to the library grpc-js.
-    ...(process.env.ETCDKIT_TRANSPORT === 'grpc-js' ? { transport: 'grpc-js' } : {}),
     build: {
       gitSha: BUILD_COMMIT,
       runtime: `node${process.versions.node}`,

@@ -6,6 +6,7 @@ import { MINUTE } from '../../base/period.js';
 import type { ClusterDiscovery } from '../../member/bootstrap/cluster-discovery.js';
 import type { OpenMemberSettings } from '../../member/bootstrap/open-member-options.js';
 import type { PurgeSettings } from '../../member/file-purger.js';
+import type { TransportKind } from '../../protocol/grpc/create-transport.js';
 import type { MemberUrl } from '../../protocol/net/address.js';
 import { parseInitialCluster } from '../../protocol/net/urls.js';
 import type { TlsConfig, TlsVersion } from '../../protocol/tls/server/tls-config.js';
@@ -82,8 +83,7 @@ export interface ServerConfig
   readonly socketReusePort: boolean;
   /** Number of threads that serve the connections of clients. With 0 the main thread does. */
   readonly threads: number;
-  /** Undefined if `--grpc-transport` is not set. */
-  readonly grpcTransport?: string | undefined;
+  readonly grpcTransport: TransportKind;
   /** Maximum size of the row cache, in bytes; undefined: it depends on the machine's memory. */
   readonly readCacheBytes?: number | undefined;
   readonly raftReadTimeoutMillis: number;
@@ -113,7 +113,6 @@ export interface ServerConfig
 
   readonly backendBatchMillis: number;
   readonly backendBatchLimit: number;
-  readonly backendFreelistType: 'array' | 'map';
   readonly bootstrapDefragThresholdMegabytes: number;
   /** Whether the database stays in memory instead of being swapped out. */
   readonly memoryMlock: boolean;
@@ -265,7 +264,7 @@ function addresses(settings: Settings) {
     advertisePeerUrls: settings.urls('initial-advertise-peer-urls'),
     advertiseClientUrls: settings.urls('advertise-client-urls'),
     threads: settings.number('threads'),
-    grpcTransport: settings.isSet('grpc-transport') ? settings.get('grpc-transport') : undefined,
+    grpcTransport: settings.get('grpc-transport') as TransportKind,
   };
 }
 
@@ -306,10 +305,6 @@ function backend(settings: Settings) {
   return {
     backendBatchMillis: settings.get('backend-batch-interval') || 100,
     backendBatchLimit: settings.get('backend-batch-limit') || 10_000,
-    backendFreelistType:
-      settings.get('backend-bbolt-freelist-type') === 'array'
-        ? ('array' as const)
-        : ('map' as const),
   };
 }
 
