@@ -5,8 +5,8 @@ import type { Fs } from '../../base/platform/files/fs.js';
  * two apart.
  */
 
-/** Matches `host:port` or a URL. */
-const ENDPOINT = /^(https?:\/\/.+|unixs?:\/\/.+|\[[0-9a-fA-F:]+\]:\d+|[^/]+:\d+)$/;
+/** Matches `host:port` or a URL, or a list of them. */
+const ENDPOINT = /^(([^/]+:\d+,)?(https?|unixs?):\/\/.+|\[[0-9a-fA-F:]+\]:\d+|[^/]+:\d+)$/;
 
 /**
  * Returns the name in `context:NAME`. A name begins with a letter, so that `context:2379` is still
