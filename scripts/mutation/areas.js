@@ -15,9 +15,10 @@ export const AREAS = {
   },
   written: {
     sources: [
-      'src/tools/write/{apply,import,key-restore,revert}-plan.ts',
-      'src/tools/write/{apply-revert,copy-keys,last-change,touched-keys,undo,write-report}.ts',
-      'src/tools/write/{merge-changes,object-writes}.ts',
+      'src/tools/write/{apply,import,state,revert}-plan.ts',
+      'src/tools/write/{apply-revert,copy-keys,state-steps,touched-keys,undo,write-report}.ts',
+      'src/tools/write/{merge-changes,object-writes,plan-leases}.ts',
+      'src/tools/write/recovery/last-change.ts',
     ],
     tests: [
       'test/tools/write/{apply-plan,*.smoke,*.slow}.test.ts',

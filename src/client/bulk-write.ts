@@ -57,10 +57,10 @@ export interface BulkWriteOptions {
   /** Whether a key whose lease is gone is written without a lease. By default it is skipped. */
   readonly dropsLostLeases?: boolean | undefined;
   /**
-   * Called once for each lease that the server lacks, even in a dry run. Returns true if it has
-   * granted the lease, so that the keys can be written with it.
+   * Called once for each lease that the server lacks, with one of its keys, even in a dry run.
+   * Returns true if it has granted the lease, so that the keys can be written with it.
    */
-  readonly supplyLease?: ((id: bigint) => Promise<boolean>) | undefined;
+  readonly supplyLease?: ((id: bigint, key: Buffer) => Promise<boolean>) | undefined;
   /**
    * Whether to only read the keys, and compare them here. No value is sent, so this does not find
    * out which values are too large. Default: false.
@@ -217,16 +217,17 @@ class BulkWriter {
    */
   async #askForLeases(batch: readonly ConditionalWrite[], again: boolean): Promise<boolean> {
     const { lease, callOptions, supplyLease } = this.#options;
-    const ids = new Set(batch.map(({ content }) => content?.lease ?? 0n));
-    const asked = [...ids].filter((ID) => {
+    const keys = new Map(batch.map(({ key, content }) => [content?.lease ?? 0n, key]));
+    const asked = [...keys].filter(([ID]) => {
       const exists = this.#leases.get(ID);
       return ID !== 0n && (exists === undefined || (exists && again));
     });
     const found = await Promise.all(
-      asked.map(async (ID) => {
+      asked.map(async ([ID, key]) => {
         const { TTL } = await lease.timeToLive({ ID }, callOptions?.());
         // A lease that ends while the keys are written stays ended.
-        const exists = TTL >= 0 || (!this.#leases.has(ID) && (await supplyLease?.(ID)) === true);
+        const exists =
+          TTL >= 0 || (!this.#leases.has(ID) && (await supplyLease?.(ID, key)) === true);
         this.#leases.set(ID, exists);
         return exists;
       }),

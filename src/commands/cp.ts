@@ -7,9 +7,10 @@ import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { COPY_FLAGS, copyNames, runCopy } from '../cli/write/copy-command.js';
+import { tellOrigin } from '../cli/write/write-keys.js';
 import { INCOMPLETE_FLAG, writeTarget } from '../cli/write/write-target.js';
 import { requireKnownKey } from '../tools/sources/gaps.js';
-import { certainState } from '../tools/write/certain-state.js';
+import { certainState } from '../tools/write/recovery/certain-state.js';
 
 const FLAGS = {
   ...COPY_FLAGS,
@@ -24,7 +25,7 @@ const FLAGS = {
 export default class Cp extends SourceCommand<typeof FLAGS> {
   static override summary = 'Copies a key, or all keys with a prefix';
   static override description =
-    'The copies get the values and leases of the originals. A prefix has --prefix or ends with "/". A key that is copied to a name that ends with "/" keeps its last part. With --from or --to, the new name may be left out. If a target key exists with a different value, or the target lacks a lease, nothing is written. If the command is interrupted, you can run it again. The exit code is 7 if a key is not copied.';
+    'The copies get the values and leases of the originals. A prefix has --prefix or ends with "/". A key that is copied to a name that ends with "/" keeps its last part. With --from or --to, the new name may be left out. If a target key exists with a different value, or a lease is gone, nothing is written, unless a flag decides that. If the command is interrupted, you can run it again. The exit code is 7 if a key is not copied.';
   static override knownAs = [
     'copy|duplicate KEY NEW_KEY',
     'cp|copy FOLDER NEW_FOLDER -r|-R|--recursive => FOLDER NEW_FOLDER --prefix',
@@ -60,6 +61,7 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
       const asked = { ...target, range: scope, onNotice: noticesOn(terminal) };
       const state = source && (await certainState(source, wanted, asked));
       if (state) await requireKnownKey(state.source, scope, state.revision);
+      if (state) await tellOrigin({ source: state.source, states: [state.revision] }, target);
       await runCopy({ ...names, ...state, deletesOriginals: false }, target);
     });
   }

@@ -37,7 +37,7 @@ const NOT_WRITTEN = {
 };
 
 const REPEAT = 'repeat the command to edit the key as it is now';
-const REMEDIES = { keepsExisting: REPEAT, skipsLostLeases: REPEAT };
+const REMEDIES = { conflict: REPEAT, lostLease: REPEAT };
 
 /** `edit`, which only etcdkit has: changes a value in the user's editor. */
 export default class Edit extends ClientCommand<typeof FLAGS> {

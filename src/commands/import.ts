@@ -5,18 +5,16 @@ import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { OBJECT_WRITE_FLAGS } from '../cli/kubernetes/restore-flags.js';
-import { withImportPlan } from '../cli/write/import-file.js';
+import { tellFileOrigin, withImportPlan } from '../cli/write/import-file.js';
 import { countsSummary, printReport, runWrite } from '../cli/write/write-keys.js';
-import { SKIP_FLAGS, WRITE_FLAGS, writeTarget } from '../cli/write/write-target.js';
+import { WRITE_FLAGS, writeTarget } from '../cli/write/write-target.js';
 import type { RecordOptions } from '../tools/write/import/record-decoder.js';
-import type { ImportOptions } from '../tools/write/import-plan.js';
-import { FLAG_REMEDIES } from '../tools/write/write-shortfalls.js';
+import { FLAG_REMEDIES } from '../tools/write/write-policy.js';
 
 const ENCODINGS = ['text', 'base64'] as const;
 
 const FLAGS = {
   ...WRITE_FLAGS,
-  ...SKIP_FLAGS,
   ...OBJECT_WRITE_FLAGS,
   overwrite: boolFlag('also replace keys that exist with another value'),
   'same-cluster': boolFlag(
@@ -59,19 +57,17 @@ export default class Import extends ClientCommand<typeof FLAGS> {
     const path = singleArgument(positionals, 'import needs one file, or - for stdin');
     this.requireFormat();
     const { terminal } = this;
-    const replaces = replacedKeys(flags);
-    const options = { ...recordOptions(flags), dropsLostLeases: flags['without-leases'] };
-    await withImportPlan(path, terminal, { ...options, replaces }, (plan) =>
+    const { overwrite: overwrites, 'same-cluster': isSameCluster } = flags;
+    const options = { ...recordOptions(flags), overwrites, isSameCluster };
+    await withImportPlan(path, terminal, options, (plan) =>
       this.withSession(async (session) => {
         const target = await writeTarget(
           await session.at(flags.to),
           this.parsedArguments,
           terminal,
         );
-        const report = await runWrite(plan, {
-          ...target,
-          remedies: replaces === 'nothing' ? REMEDIES : {},
-        });
+        if (target.isDryRun) await tellFileOrigin(path, terminal);
+        const report = await runWrite(plan, { ...target, remedies: isSameCluster ? {} : REMEDIES });
         await printReport(report, countsSummary(report, 'written'), target);
         report.requireComplete();
       }),
@@ -80,13 +76,8 @@ export default class Import extends ClientCommand<typeof FLAGS> {
 }
 
 const REMEDIES = {
-  keepsExisting: `${FLAG_REMEDIES.keepsExisting}; if the file comes from this cluster, --same-cluster replaces those that have not changed since`,
+  conflict: `${FLAG_REMEDIES.conflict}; if the file comes from this cluster, --same-cluster replaces those that have not changed since`,
 };
-
-function replacedKeys(flags: Input['flags']): ImportOptions['replaces'] {
-  if (flags.overwrite) return 'all';
-  return flags['same-cluster'] ? 'same-cluster' : 'nothing';
-}
 
 function recordOptions(flags: Input['flags']): RecordOptions {
   const encoding = ENCODINGS.find((each) => each === flags.encoding);

@@ -50,12 +50,7 @@ export default class Mv extends ClientCommand<typeof FLAGS> {
         writeTarget(await session.at(to), { given, flags: { ...flags, to } }, terminal);
       const target = await open(names.place);
       const origin = flags.from === names.place ? undefined : await open(flags.from);
-      const [from, to] = [await session.at(flags.from), await session.at(names.place)];
-      const sharesEndpoint = from.endpoints.some((each) => to.endpoints.includes(each));
-      await runCopy(
-        { ...names, sharesEndpoint, source: origin?.cluster, origin, deletesOriginals: true },
-        target,
-      );
+      await runCopy({ ...names, source: origin?.cluster, origin, deletesOriginals: true }, target);
     });
   }
 }

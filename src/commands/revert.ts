@@ -7,21 +7,22 @@ import type { Printer } from '../cli/output/printer.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { clusterRequest } from '../cli/sources/state-request.js';
 import {
-  doubtFailure,
   REVERT_FLAGS,
   type RevertInput,
   revertArguments,
+  revertDoubt,
 } from '../cli/write/revert-arguments.js';
-import { runRevert } from '../cli/write/run-revert.js';
+import { runRecovery } from '../cli/write/run-recovery.js';
 import { writeTarget } from '../cli/write/write-target.js';
 import { requireOnTimeline, timelineFlags } from '../tools/sources/restores.js';
-import { chooseRevert, DoubtfulSpanError } from '../tools/write/revert-choice.js';
+import { DoubtfulChangesError } from '../tools/write/recovery/earlier-runs.js';
+import { chooseRevert } from '../tools/write/recovery/revert-choice.js';
 
 /** `revert`, which only etcdkit has: takes changes back. */
 export default class Revert extends SourceCommand<typeof REVERT_FLAGS> {
   static override summary = 'Reverts a revision, or all changes to some keys since a time';
   static override description =
-    'Restores the previous value and lease of each changed key, and deletes the keys that were created. A key means that key; a prefix has --prefix or ends with "/". Without a revision or time, reverts the last change of the key, or of an object such as "-n shop deployment/web". Shows the plan and asks for confirmation. A key that was changed again afterwards is a conflict, and so is one that a live lease holds. Nothing is then written, unless --overwrite or --keep-existing decides. With --merge, only a field that was changed again is a conflict. Names the parts of an action that the selection leaves out, and prints the command that undoes the revert.\n\nKubernetes objects are restored as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes. With a kubeconfig, existing objects are changed and deleted through the API server; without one, what is not safe is printed as a kubectl or helm command. --release alone reverts the last "helm uninstall" of that release. The exit code is 1 if there is nothing to revert, and 7 if some changes were not reverted.';
+    'Restores the previous value and lease of each changed key, and deletes the keys that were created. A key means that key; a prefix has --prefix or ends with "/". Without a revision or time, reverts the last change of the key, or of an object such as "-n shop deployment/web". Shows the plan and asks for confirmation. A key that was changed again afterwards is a conflict, and so is one that a live lease holds. Nothing is then written, unless --overwrite or --keep-existing decides. With --merge, only a field that was changed again is a conflict. Names the parts of an action that the selection leaves out, and prints the command that undoes the revert. The command can be repeated: it never takes back its own writes, and if they may be another client\'s, it refuses and prints a line for each reading.\n\nKubernetes objects are restored as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes. With a kubeconfig, existing objects are changed and deleted through the API server; without one, what is not safe is printed as a kubectl or helm command. --release alone reverts the last "helm uninstall" of that release. The exit code is 1 if there is nothing to revert, and 7 if some changes were not reverted.';
   static override knownAs = [
     'undo|rollback|reset|checkout|restore KEY => KEY # To revert the last change of a key',
     'reset REV [--hard|--soft] => --all-keys --start-rev REV --dry-run # To see how this revision and all later ones would be reverted',
@@ -62,11 +63,13 @@ export default class Revert extends SourceCommand<typeof REVERT_FLAGS> {
         ...asked,
         source,
         decoding,
+        takesLeased: target.takesLeased,
         onNotice: noticesOn(terminal),
       }).catch((error: unknown) => {
-        throw error instanceof DoubtfulSpanError ? doubtFailure(error, input) : error;
+        throw error instanceof DoubtfulChangesError
+          ? revertDoubt(error, input, asked.changes)
+          : error;
       });
-      const settings = { merges: flags.merge, takesLeased: flags['take-leased'], asks: !flags.yes };
       const connection = [...target.connection];
       if (flags.timeline > 0n) {
         await requireOnTimeline(source, Number(flags.timeline), chosen.runs.at(-1)?.last ?? 0);
@@ -75,7 +78,11 @@ export default class Revert extends SourceCommand<typeof REVERT_FLAGS> {
       }
       const hasTimeline = connection.length > target.connection.length;
       const undoTimeline = hasTimeline ? undefined : target.undoTimeline;
-      await runRevert({ ...chosen, ...settings, source }, { ...target, connection, undoTimeline });
+      await runRecovery(
+        { ...chosen, merges: flags.merge },
+        { ...target, connection, undoTimeline },
+        { asks: true },
+      );
     });
   }
 

@@ -5,10 +5,6 @@ import { EMPTY_HINT } from '../cli/frame/args/empty-values.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import type { Session } from '../cli/frame/connection/session.js';
-import { selectionScope } from '../cli/kubernetes/selection-flags.js';
-import { noticesOn } from '../cli/sources/named-source.js';
-import { connectedRequest } from '../cli/sources/open-keys.js';
 import { chosenState } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { runUndelete } from '../cli/write/run-undelete.js';
@@ -16,22 +12,16 @@ import {
   UNDELETE_FLAGS,
   type UndeleteInput,
   undeleteArguments,
+  undeleteDoubt,
   undeleteRange,
 } from '../cli/write/undelete-arguments.js';
-import { writeTarget } from '../cli/write/write-target.js';
-import { withOtherBackupHint } from '../tools/backup/backup-error.js';
-import { isJoined } from '../tools/sources/abilities.js';
-import { NoChangeError } from '../tools/sources/gaps.js';
-import { abandonedTimelines } from '../tools/sources/open/stored-history.js';
-import type { KeySource } from '../tools/sources/source.js';
-import { requireNoneDropped } from '../tools/write/dropped-keys.js';
-import { chooseUndeletion, requireLatestState } from '../tools/write/undelete-choice.js';
+import { DoubtfulChangesError } from '../tools/write/recovery/earlier-runs.js';
 
 /** `undelete`, which only etcdkit has: restores deleted keys. */
 export default class Undelete extends SourceCommand<typeof UNDELETE_FLAGS> {
   static override summary = 'Restores deleted keys or Kubernetes objects';
   static override description =
-    'Restores the keys that existed at --rev or --time and are gone now, with the values and leases they had then. A key means that key; a prefix has --prefix or ends with "/". Without a revision or time, reverts the last deletion of the key, or reads the latest state of a single --from; if that is from after the deletion, its history and older backups are searched. If a key exists with other content, a lease is gone or the source is incomplete, nothing is written, unless a flag decides that. Reports what else was deleted in the same action. If the command is interrupted, you can run it again. --since restores everything that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects are restored with their UIDs and their dependents, in an order that running controllers accept. The exit code is 1 if nothing matches, and 7 if a key or an object is not back.';
+    'Restores the keys that existed at --rev or --time and are gone now, with the values and leases they had then. A key means that key; a prefix has --prefix or ends with "/". Without a revision or time, reverts the last deletion of the key, or the last series of deletions below the prefix, or reads the latest state of a single --from; if that is from after the deletion, its history and older backups are searched. If a key exists with other content, a lease is gone or the source is incomplete, nothing is written, unless a flag decides that. Says where the keys come from, and asks if they may be outdated. Reports what else was deleted in the same action. If the command is interrupted, you can run it again. --since restores everything that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects are restored with their UIDs and their dependents, in an order that running controllers accept. The exit code is 1 if nothing matches, and 7 if a key or an object is not back.';
   static override knownAs = [
     'restore|recover|unrm|undel|resurrect [KEY] => KEY # To restore a deleted key',
     'restore|recover|undelete KIND NAME => --kind KIND --name NAME',
@@ -69,45 +59,18 @@ export default class Undelete extends SourceCommand<typeof UNDELETE_FLAGS> {
     const { flags } = input;
     const { terminal } = this;
     const asked = undeleteArguments(input);
-    const { selection, location, period } = asked;
     const format = this.requireFormat();
-    const searchesHistory = period.since !== undefined || isLatest(chosenState(flags));
-    const { request: named, wanted } = await stateRequest(
+    const searchesHistory = asked.period.since !== undefined || isLatest(chosenState(flags));
+    const { request, wanted } = await stateRequest(
       flags.from,
       { terminal, flags, format },
       { readsChanges: searchesHistory },
     );
-    const request = named && { ...named, triesOtherBackups: location !== undefined };
-    const range = undeleteRange(input, asked);
-    const scope = selection ? selectionScope(selection) : range;
-
-    const undeleteFrom = async (source: KeySource, session: Session): Promise<void> => {
-      if (location !== undefined && period.since === undefined) requireLatestState(source);
-      const opened = await writeTarget(await session.at(flags.to), input, terminal, scope);
-      // Without `--from` and `--to`, the source is the cluster itself.
-      const target = request || flags.to ? opened : { ...opened, cluster: source };
-      const ifNothingFound = async (): Promise<void> => {
-        if (location === undefined || !isLatest(wanted.state)) return;
-        const options = await connectedRequest(this.readerOf(session), request);
-        const timelines = abandonedTimelines(location, options, scope);
-        await requireNoneDropped(timelines, { ...target, range, selection });
-      };
-      try {
-        const choice = await chooseUndeletion({
-          ...target,
-          ...asked,
-          source,
-          range,
-          wanted,
-          onNotice: noticesOn(terminal),
-        });
-        const report = await runUndelete(choice, { source, range, selection }, target);
-        if (report.written === 0) await ifNothingFound();
-      } catch (error) {
-        if (error instanceof NoChangeError) await ifNothingFound();
-        throw location !== undefined && isJoined(source) ? withOtherBackupHint(error) : error;
-      }
-    };
-    await this.withKeys([request], scope, ([source], session) => undeleteFrom(source, session));
+    const undeletion = { ...asked, input, request, wanted, range: undeleteRange(input, asked) };
+    await this.withSession((session) =>
+      runUndelete(undeletion, this.readerOf(session)).catch((error: unknown) => {
+        throw error instanceof DoubtfulChangesError ? undeleteDoubt(error, input) : error;
+      }),
+    );
   }
 }

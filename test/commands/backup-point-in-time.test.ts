@@ -136,18 +136,21 @@ describe('backup restore', () => {
     await put('/app/key', 'newer');
     await put('/app/new', 'value');
     const into = [`--to=${etcd.endpoint}`, '--prefix=/app/'];
-    const summary = '1 added, 0 changed, 1 conflicts, 0 unchanged, 1 created since the backup\n';
     const shown = await restore(...into, '--dry-run');
     expect(shown).toMatchObject({
       exitCode: 7,
       stderr: expect.stringContaining('--keep-existing'),
     });
-    expect(shown.stdout).toContain('! "/app/key" (conflict: ');
-    expect(shown.stdout.endsWith(summary)).toBe(true);
+    expect(shown.stdout.match(/^. ".*?"/gm)?.sort()).toEqual([
+      '! "/app/key"',
+      '+ "/app/gone"',
+      '? "/app/new"',
+    ]);
+    expect(shown.stderr).toMatch(/^From the backup \S+ in \S+, made .* ago/);
     expect(await restore(...into)).toMatchObject({ exitCode: 7 });
     const first = await restore(...into, '--keep-existing');
     expect(first).toMatchObject({ exitCode: 0 });
-    expect(first.stdout).toContain('1 key put back');
+    expect(first.stdout).toContain('1 key restored');
     const second = await restore(...into, '--overwrite', '--delete-created');
     expect(second).toMatchObject({ exitCode: 0 });
     const { kvs } = await client.kv.range({
@@ -165,7 +168,7 @@ describe('backup restore', () => {
     [['--time=2020-01-01T00:00:00Z'], 'no backup was complete at 2020-01-01T00:00:00.000Z'],
     [['--time=someday'], 'invalid --time "someday"'],
     [['--prefix=/app/'], '--to with the endpoint or context:NAME of a running cluster'],
-    [['--to=127.0.0.1:1'], 'needs the --prefix'],
+    [['--to=127.0.0.1:1'], 'needs either a key, a --prefix'],
   ])('refuses %s', async (flags, message) => {
     const { stderr, exitCode } = await restore(...flags);
     expect(stderr).toContain(message);

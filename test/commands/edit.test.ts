@@ -100,7 +100,7 @@ describe('mv', () => {
     ['a/ a/sub/ --prefix', 'overlap'],
     ['a/1 a/ --prefix --overwrite --force', 'overlap'],
     ['a/ b --prefix', 'only one prefix ends with "/", so a/x would become bx'],
-    ['a/1 a/2', 'another value or lease at a/2'],
+    ['a/1 a/2', 'in conflict: 1 key (a/2)'],
     ['a b', '--prefix takes all keys'],
     ['a/ b/ --prefix', 'a/pod is a Kubernetes object'],
   ])('refuses %s', async (line, message) => {

@@ -154,7 +154,9 @@ it('del prints a command that undoes the deletion without overwriting newer valu
   expect((await run(line.split(' '))).exitCode).toBe(7);
   expect(await run([...line.split(' '), '--keep-existing'])).toEqual({
     stdout: '3 keys restored\nkept because changed since: 1 key (see --overwrite)\n',
-    stderr: '! "u/2" has another value or lease, and stays as it is\n',
+    stderr: expect.stringMatching(
+      /^From .*\n! "u\/2" has another value or lease, and stays as it is\n$/,
+    ),
     exitCode: 0,
   });
   const values = await run(['get', '--prefix', 'u/', '--print-value-only']);

@@ -7,11 +7,12 @@ import Undelete from '../../src/commands/undelete.js';
 import { startEtcd } from '../../src/testing.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
+import { SAME_ID } from '../tools/cluster/mirror/scene.js';
 
 const LEASE = 0x7123456789abcdefn;
 
-async function server(token: string) {
-  const etcd = await startEtcd({ flags: [`--initial-cluster-token=${token}`] });
+async function server(token: string, flags: readonly string[] = []) {
+  const etcd = await startEtcd({ flags: [`--initial-cluster-token=${token}`, ...flags] });
   const client = new Client({ endpoints: [etcd.endpoint] });
   onTestFinished(async () => {
     client.close();
@@ -27,8 +28,12 @@ async function server(token: string) {
 }
 
 /** Starts a cluster with a leased key and a backup of it, and another cluster. */
-async function scene() {
-  const [own, other] = [await server('own'), await server('other')];
+async function scene(hasOneId = false) {
+  const flags = hasOneId ? SAME_ID : [];
+  const [own, other] = [
+    await server('own', flags),
+    await server(hasOneId ? 'own' : 'other', flags),
+  ];
   await own.client.lease.grant({ ID: LEASE, TTL: 3600 });
   await own.client.put('/events/a', '1', { lease: LEASE });
   const backups = join(await tempDir(), 'backups');
@@ -51,9 +56,21 @@ describe('backup restore --to', () => {
     expect((await other.client.lease.list()).leases).toEqual([]);
     await other.client.delete('/events/a');
     const { exitCode, stdout } = await restore(other);
-    expect([exitCode, stdout]).toEqual([0, expect.stringContaining('leases granted: 1\n')]);
+    expect([exitCode, stdout]).toEqual([0, expect.stringContaining('leases restored: 1\n')]);
     expect(await other.leased()).toEqual([LEASE, 3600]);
   });
+
+  it.each([0, 5])(
+    'carries leases into a new cluster with the same id, after %i other writes',
+    async (count) => {
+      const { own, other, restore } = await scene(true);
+      const ids = await Promise.all([own, other].map(({ client }) => client.maintenance.status()));
+      expect(ids[0]?.header?.clusterId).toBe(ids[1]?.header?.clusterId);
+      for (let at = 0; at < count; at++) await other.client.put(`/other/${at}`, 'v');
+      expect((await restore(other)).exitCode).toBe(0);
+      expect(await other.leased()).toEqual([LEASE, 3600]);
+    },
+  );
 
   it("brings an ended lease back to the backup's own cluster only when asked", async () => {
     const { own, restore } = await scene();
@@ -61,7 +78,7 @@ describe('backup restore --to', () => {
     const refused = await restore(own);
     expect(refused).toMatchObject({
       exitCode: 7,
-      stdout: expect.stringContaining('--with-leases'),
+      stderr: expect.stringContaining('--with-leases'),
     });
     expect(await own.leased()).toBeUndefined();
     expect((await restore(own, '--with-leases', '--without-leases')).exitCode).toBe(128);
@@ -70,15 +87,17 @@ describe('backup restore --to', () => {
   });
 });
 
-it('undelete --with-leases takes leases from a backup or a cluster', async () => {
+it('undelete takes the leases of another cluster from its backup or from itself', async () => {
   const { own, other, backups, undelete } = await scene();
-  expect((await undelete(backups)).stdout).toContain('the lease is gone: 1 key');
-  expect((await undelete(backups, '--with-leases', '--dry-run')).stdout).toBe(
+  expect((await undelete(backups, '--with-leases=false')).stdout).toContain(
+    'the lease is gone: 1 key',
+  );
+  expect((await undelete(backups, '--dry-run')).stdout).toBe(
     '1 key would be restored\nleases would be restored: 1\n',
   );
   expect((await other.client.lease.list()).leases).toEqual([]);
   for (const from of [backups, own.endpoint]) {
-    expect((await undelete(from, '--with-leases')).exitCode).toBe(0);
+    expect((await undelete(from)).exitCode).toBe(0);
     expect(await other.leased()).toEqual([LEASE, 3600]);
     await other.client.lease.revoke(LEASE);
   }

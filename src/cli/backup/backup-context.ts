@@ -24,7 +24,7 @@ export async function contextOf(
   { flags, given }: ParsedArguments<Flags>,
   { environment }: Terminal,
 ): Promise<Context> {
-  const clusters = [flags.endpoints, environment.ETCDCTL_ENDPOINTS, flags.to, flags.into];
+  const clusters = [flags.endpoints, environment.ETCDCTL_ENDPOINTS, flags.to];
   const name = given.has('context')
     ? String(flags.context)
     : clusters.map((each) => contextNameIn(String(each))).find(Boolean);

@@ -5,19 +5,22 @@ import { namesCluster } from '../../tools/sources/endpoint-text.js';
 import { isBackupName } from '../../tools/stores/file-names.js';
 import { badArguments } from '../exit.js';
 import { RESTORE_FLAGS } from '../files/member-flags.js';
+import { EMPTY_HINT } from '../frame/args/empty-values.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 import { CONFIRM_FLAGS, keysAfterSource, prefixFlag } from '../frame/args/grammar.js';
+import { meansPrefix } from '../frame/args/key-or-prefix.js';
 import { requireAtMostOne } from '../frame/args/time-flags.js';
+import type { Context } from '../frame/connection/contexts-file.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-flags.js';
 import { SOURCE_FLAGS } from '../sources/source-flags.js';
 import { INCOMPLETE_FLAG, SKIP_FLAGS } from '../write/write-target.js';
+import { onlyStoreOf } from './backup-context.js';
 import { TAG_FLAG } from './store-arguments.js';
 
 /*
  * The flags of `backup restore`, and which of them go together. The command has two modes with
  * different flags: it creates data directories, or it puts keys back into a running cluster. The
- * value of `--to` selects the mode. After `resolvedInput`, `into` is set for a cluster and empty
- * otherwise.
+ * value of `--to` selects the mode.
  */
 
 /** Flags of a restore into new data directories, in addition to those of `snapshot restore`. */
@@ -70,17 +73,13 @@ const KEY_FLAGS = ['prefix', 'all-keys', 'with-leases', 'without-leases', 'delet
 
 /** Flags of a restore into a running cluster. */
 const PARTIAL_FLAGS = {
-  into: valueFlag('string', '', 'like --to, for a running cluster', {
-    hidden: true,
-    ifRepeated: 'refuse',
-  }),
   prefix: {
     ...prefixFlag('into a cluster: restore the keys with the given prefix'),
     ifRepeated: 'refuse' as const,
   },
   'all-keys': boolFlag('into a cluster: restore all keys, instead of those of --prefix'),
   'dry-run': boolFlag('into a cluster: only show the differences'),
-  overwrite: boolFlag('into a cluster: also replace values that may be newer than the backup'),
+  overwrite: boolFlag('into a cluster: also replace keys that exist with another value or lease'),
   'with-leases': boolFlag(
     "into a cluster: grant the backup's leases that the cluster lacks (default: if the backup is of another cluster)",
   ),
@@ -125,14 +124,34 @@ export type BackupRestoreFlags = FlagValues<typeof BACKUP_RESTORE_FLAGS>;
 export type Input = ParsedArguments<typeof BACKUP_RESTORE_FLAGS>;
 
 /**
+ * A single argument is usually the backups. But a cluster needs to be told which keys it gets, so
+ * if nothing else says that, the argument is the key, and the backups are those of the context.
+ */
+export function withKeyOfContext(input: Input, context: Context): Input {
+  const { flags, given, switches, positionals } = input;
+  const namesKeys = ['prefix', 'all-keys', 'namespace', 'kind', 'name'].some(
+    (name) => given.has(name) || switches.has(name),
+  );
+  if (namesKeys || given.has('from') || positionals.length !== 1 || !namesCluster(flags.to))
+    return input;
+  const from = onlyStoreOf(context, '--from');
+  return from ? { ...input, flags: { ...flags, from }, given: new Set([...given, 'from']) } : input;
+}
+
+/** A command line in one form, see {@link resolvedInput}. */
+export interface ResolvedInput extends Input {
+  /** The one key to restore, if the command line names no prefix. */
+  readonly key?: string | undefined;
+}
+
+/**
  * The command can be spelled in several ways: the backups are named by an argument or by `--from`,
- * and the target by `--to`, `--into` or `--data-dir`. This brings all spellings into one form. The
- * result has the location of the backups and any backup's name as its arguments, the key as the
- * value of `--prefix`, and the value of `--to` in `--into` (for a cluster), `--to-snapshot` or
- * `--data-dir`.
+ * and a directory by `--to` or `--data-dir`. This brings all spellings into one form. The result has
+ * the location of the backups and any backup's name as its arguments, a prefix as the value of
+ * `--prefix`, and a `--to` that is no cluster in `--to-snapshot` or `--data-dir` too.
  * @throws CommandFailure
  */
-export function resolvedInput(input: Input): Input {
+export function resolvedInput(input: Input): ResolvedInput {
   const { positionals, flags, switches } = input;
   // The name of a backup follows the store. The last argument before `--prefix` is always the key.
   const nameAt = flags.from === '' ? 1 : 0;
@@ -140,31 +159,24 @@ export function resolvedInput(input: Input): Input {
   const names = candidates.slice(nameAt, nameAt + 1).filter(isBackupName);
   const withoutName = { ...input, positionals: positionals.toSpliced(nameAt, names.length) };
   const { key, isPrefix, rest } = keysAfterSource(withoutName, flags.from);
-  if (!isPrefix) {
-    throw badArguments('backup restore needs --prefix after the key', {
-      hint: '"undelete KEY --exact --from BACKUPS" restores a single key',
-    });
-  }
-  requireAtMostOne(
-    input.given,
-    ['to', 'into'],
-    ['to', 'data-dir', 'to-snapshot'],
-    ['with-files', 'files-to'],
-  );
+  requireAtMostOne(input.given, ['to', 'data-dir', 'to-snapshot'], ['with-files', 'files-to']);
   const { to } = input.flags;
   if (!namesCluster(to) && /^context:|:\/\/|:$/.test(to))
     throw badArguments(withoutUrlSecrets(`--to ${to} is neither a cluster nor a local directory`));
+  if (!isPrefix && !namesCluster(to))
+    throw badArguments('a key needs --to with the endpoint or context:NAME of a running cluster');
+  const hasPrefix = switches.has('prefix') || (!isPrefix && meansPrefix(key, false));
   const named = {
-    ...(input.switches.has('prefix') && { prefix: key }),
-    ...(to !== '' && { [targetFlagOf(to)]: to }),
+    ...(hasPrefix && { prefix: key }),
+    ...(to !== '' && !namesCluster(to) && { [to === '-' ? 'to-snapshot' : 'data-dir']: to }),
   };
-  const given = new Set([...input.given, ...Object.keys(named)]);
-  return { ...input, flags: { ...input.flags, ...named }, given, positionals: [...rest, ...names] };
-}
-
-function targetFlagOf(to: string): keyof BackupRestoreFlags {
-  if (to === '-') return 'to-snapshot';
-  return namesCluster(to) ? 'into' : 'data-dir';
+  return {
+    ...input,
+    flags: { ...input.flags, ...named },
+    given: new Set([...input.given, ...Object.keys(named)]),
+    positionals: [...rest, ...names],
+    key: isPrefix || hasPrefix ? undefined : key,
+  };
 }
 
 /** The flags that only mean something for a new data directory. */
@@ -178,7 +190,7 @@ export function dataTargetOf({
   flags,
   given,
 }: Input): 'cluster' | 'snapshot' | 'directories' | 'nothing' {
-  if (flags.into !== '') return 'cluster';
+  if (namesCluster(flags.to)) return 'cluster';
   if (flags['to-snapshot'] !== '') return 'snapshot';
   const namesDirectory = given.has('data-dir') || flags['all-members'];
   return flags['files-to'] === '' || namesDirectory ? 'directories' : 'nothing';
@@ -192,7 +204,6 @@ export function selectionToPutBack(
   flags: BackupRestoreFlags,
   given: ReadonlySet<string>,
 ): Selection | undefined {
-  if (flags.into === '') return undefined;
   const name = given.has('name') ? flags.name.split(',') : [];
   if (name.includes('')) throw badArguments('--name must not be empty');
   return restoredSelection({ ...flags, name }, given, KEY_FLAGS);
@@ -202,10 +213,10 @@ export function selectionToPutBack(
  * Checks that the flags can be used together.
  * @throws CommandFailure
  */
-export function checkRestoreFlags(input: Input): void {
+export function checkRestoreFlags(input: ResolvedInput): void {
   const { flags, given } = input;
-  if (flags.into === '') refuseFlagsForCluster(given);
-  else checkFlagsForCluster(flags, given);
+  if (namesCluster(flags.to)) checkFlagsForCluster(input);
+  else refuseFlagsForCluster(given);
   checkFlagsForFiles(input);
   if (flags['if-missing'] && flags['disable-auth']) {
     throw badArguments('--if-missing cannot be used with --disable-auth', {
@@ -251,24 +262,24 @@ function refuseFlagsForCluster(given: ReadonlySet<string>): void {
   const partial = Object.keys(PARTIAL_FLAGS).find((name) => given.has(name));
   if (partial === undefined) return;
   throw badArguments(
-    `--${partial} needs --into or --to with the endpoint or context:NAME of a running cluster`,
+    `--${partial} needs --to with the endpoint or context:NAME of a running cluster`,
   );
 }
 
 /** Checks the flags of a restore into a running cluster. */
-function checkFlagsForCluster(flags: BackupRestoreFlags, given: ReadonlySet<string>): void {
-  const target = given.has('to') ? '--to with a cluster' : '--into';
+function checkFlagsForCluster({ flags, given, key }: ResolvedInput): void {
   const forDirectories = Object.keys({ ...RESTORE_FLAGS, ...CLUSTER_FLAGS });
   const other = forDirectories.find((name) => name !== 'name' && given.has(name));
-  if (other !== undefined) throw badArguments(`${target} cannot be used with --${other}`);
+  if (other !== undefined) throw badArguments(`--to with a cluster cannot be used with --${other}`);
 
-  // Unless objects are selected, exactly one of --prefix and --all-keys says which keys are meant.
   const selectsObjects = selectionToPutBack(flags, given) !== undefined;
-  if (!selectsObjects && given.has('prefix') === flags['all-keys']) {
-    throw badArguments(`${target} needs the --prefix of the keys to restore, or else --all-keys`, {
+  const ways = [selectsObjects, key !== undefined, given.has('prefix'), flags['all-keys']];
+  if (ways.filter(Boolean).length !== 1) {
+    throw badArguments('--to with a cluster needs either a key, a --prefix or --all-keys', {
       hint: '--namespace, --kind and --name select Kubernetes objects instead',
     });
   }
+  if (key === '') throw badArguments('the key must not be empty', { hint: EMPTY_HINT });
   if (flags['with-leases'] && flags['without-leases']) {
     throw badArguments('--with-leases cannot be used with --without-leases');
   }

@@ -8,7 +8,7 @@ import type { Terminal } from '../frame/terminal/terminal.js';
  * directory needs no warning, because it is read with its WAL.
  */
 export async function warnOfLag(
-  source: Source,
+  source: Pick<Source, 'name' | 'withName'>,
   path: string,
   terminal: Pick<Terminal, 'error'>,
 ): Promise<void> {

@@ -9,7 +9,7 @@ import { meansPrefix } from '../frame/args/key-or-prefix.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { keyProgress } from '../reading.js';
 import { lineOfReading } from './other-reading.js';
-import { keyCount, printReport, runWrite } from './write-keys.js';
+import { grantedLine, keyCount, printReport, runWrite } from './write-keys.js';
 import { WRITE_FLAGS, type WriteTarget } from './write-target.js';
 
 /*
@@ -25,7 +25,9 @@ export const COPY_FLAGS = {
   force: boolFlag(
     'include Kubernetes objects, although their names stay as they are; accept a new name that looks mistaken',
   ),
-  'with-leases': boolFlag('grant the leases that the target lacks'),
+  'with-leases': boolFlag(
+    'grant the leases that the target lacks (default: if the keys are from another cluster)',
+  ),
 };
 
 /**
@@ -34,13 +36,6 @@ export const COPY_FLAGS = {
  */
 const LIKE_A_CLUSTER =
   /^(context:|(https?|unixs?):\/\/|(localhost|[\d.]{7,}|\[.+\]|[\w-]+(\.[\w-]+)+):\d+|[^/]+:2379$)/;
-
-const REMEDIES = {
-  keepsExisting:
-    'look at those keys, stop the clients that change them, and repeat the command; --overwrite replaces the copies',
-  skipsLostLeases:
-    '--with-leases grants the leases, and --without-leases writes the keys without them',
-};
 
 interface CopyNames extends Pick<CopyOptions, 'from' | 'to' | 'isPrefix' | 'allowsObjects'> {
   /** The value of `--to`, or the context that stands in place of the second key. */
@@ -63,8 +58,6 @@ export async function copyNames(
       hint: 'with --from or --to, one is enough',
     });
   }
-  if (flags['with-leases'] && flags['without-leases'])
-    throw badArguments('--with-leases cannot be used with --without-leases');
   const shown = (key: string): string => shownKey(argumentBytes(key));
   const isPrefix = meansPrefix(from, flags.prefix);
   let [to, place] = [second ?? from, flags.to];
@@ -119,14 +112,17 @@ export async function runCopy(
   const plan = await planCopy({ ...target, ...request, onProgress });
   const report = await runWrite(plan, {
     ...target,
-    remedies: REMEDIES,
     // If a lease ends during a copy within one cluster, the original has gone with it.
-    skipsLostLeases: request.source === undefined,
+    lostLeases: request.source ? target.lostLeases : 'skip',
   });
   const { copied, deleted } = plan.done;
   const verb = `${isDryRun ? 'would be ' : ''}${deleted === undefined ? 'copied' : 'renamed'}`;
-  const lines = [`${keyCount(deleted ?? copied)} ${verb}`];
-  await printReport(report, { lines, fields: { copied, deleted: deleted ?? 0 } }, target);
+  const lines = [`${keyCount(deleted ?? copied)} ${verb}`, grantedLine(report, 'granted')];
+  await printReport(
+    report,
+    { lines, fields: { copied, deleted: deleted ?? 0, granted_leases: report.grantedLeases } },
+    target,
+  );
   if (request.deletesOriginals && deleted === undefined) terminal.error('No old key is deleted.\n');
   report.requireComplete();
 }

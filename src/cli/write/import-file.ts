@@ -1,11 +1,13 @@
 import { TextError } from '../../base/decode-text.js';
 import { isSystemError } from '../../base/platform/errno.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Client } from '../../client/client.js';
 import type { WritePlan } from '../../tools/write/apply-plan.js';
 import { RecordError } from '../../tools/write/import/field-values.js';
 import { readRecords } from '../../tools/write/import/read-records.js';
 import type { RecordOptions, RecordWrite } from '../../tools/write/import/record-decoder.js';
 import { type ImportOptions, planImport } from '../../tools/write/import-plan.js';
+import { fileText } from '../../tools/write/recovery/origin.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
@@ -39,17 +41,18 @@ export function withImportPlan(
   });
 }
 
+/** Prints the first line of a plan, which only a dry run shows. */
+export async function tellFileOrigin(path: string, terminal: Terminal): Promise<void> {
+  const name = path === STDIN ? 'stdin' : await fileText(path, nodeClock.wallMillis());
+  terminal.error(`From ${name}.\n`);
+}
+
 /** Imports a file into a new cluster, which has none of the file's leases. */
 export function seedKeys(path: string, client: Client, terminal: Terminal): Promise<void> {
-  return withImportPlan(
-    path,
-    terminal,
-    { replaces: 'nothing', dropsLostLeases: true },
-    async (plan) => {
-      const report = await runWrite(plan, { client, terminal });
-      report.requireComplete();
-    },
-  );
+  return withImportPlan(path, terminal, {}, async (plan) => {
+    const report = await runWrite(plan, { client, terminal, lostLeases: 'drop' });
+    report.requireComplete();
+  });
 }
 
 /** Reads the records of a file, and puts its name into the errors. */

@@ -26,7 +26,7 @@ import type { WriteTarget } from './write-target.js';
 const LISTED = { actions: 20, changes: 100 };
 
 /** The changes that a command takes back. */
-export interface SelectedChanges {
+interface SelectedChanges {
   /** The source whose history has these changes. */
   readonly source: KeySource;
   /**
@@ -37,10 +37,15 @@ export interface SelectedChanges {
   coverage(): Coverage | Promise<Coverage>;
 }
 
-/** Whether somebody sits at the terminal, and has not answered all questions beforehand. */
-export function canOffer({ terminal, isJson, isDryRun, isConfirmed }: WriteTarget): boolean {
-  const isAttended = terminal.inIsTerminal && terminal.outIsTerminal && terminal.errorIsTerminal;
-  return isAttended === true && !isJson && !isDryRun && !isConfirmed;
+/** Whether somebody sits at the terminal, and can answer a question. */
+export function isAttended({ terminal, isJson }: WriteTarget): boolean {
+  const { inIsTerminal, outIsTerminal, errorIsTerminal } = terminal;
+  return (inIsTerminal && outIsTerminal && errorIsTerminal) === true && !isJson;
+}
+
+/** An offer needs a real run whose questions have not all been answered beforehand. */
+export function canOffer(target: WriteTarget): boolean {
+  return isAttended(target) && !target.isDryRun && !target.isConfirmed;
 }
 
 /** Names the parts of actions that a write leaves out, each with the command that includes them. */

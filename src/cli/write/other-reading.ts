@@ -1,6 +1,9 @@
 import type { Flags } from '../../base/flags/declaration.js';
 import { repeatedValue } from '../../base/flags/secret-flags.js';
 import { shellWord } from '../../base/shell-word.js';
+import type { DoubtfulChangesError } from '../../tools/write/recovery/earlier-runs.js';
+import type { RevisionRun } from '../../tools/write/touched-keys.js';
+import { badArguments, type CommandFailure } from '../exit.js';
 import type { CommandLine } from '../frame/args/flag-set.js';
 import { GLOBAL_FLAGS } from '../frame/catalog/global-flags.js';
 import { connectionFlags } from './undo-command.js';
@@ -38,4 +41,13 @@ export function lineOfReading(
   const isPlain = positionals.every((word) => !word.startsWith('-'));
   const words = isPlain ? [...positionals, ...flags] : [...flags, '--', ...positionals];
   return `etcdkit ${command} ${words.map(shellWord).join(' ')}`;
+}
+
+/** Returns the refusal of changes that are in doubt, with a command line for each reading. */
+export function doubtFailure(
+  { message, readings }: DoubtfulChangesError,
+  lineOf: (run: RevisionRun) => string,
+): CommandFailure {
+  const hint = readings.map(({ purpose, run }) => `To ${purpose}:\n  ${lineOf(run)}`).join('\n');
+  return badArguments(`${message}. Nothing was changed.`, { hint });
 }

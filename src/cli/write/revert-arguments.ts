@@ -1,8 +1,9 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import type { SourceRange } from '../../tools/sources/source.js';
-import type { DoubtfulSpanError, WantedChanges } from '../../tools/write/revert-choice.js';
-import type { SpanEnds } from '../../tools/write/runs-between.js';
+import type { DoubtfulChangesError } from '../../tools/write/recovery/earlier-runs.js';
+import type { WantedChanges } from '../../tools/write/recovery/revert-choice.js';
+import type { SpanEnds } from '../../tools/write/recovery/runs-between.js';
 import { joinedRuns, type RevisionRun } from '../../tools/write/touched-keys.js';
 import { keyRange } from '../etcdctl/kv/key-range.js';
 import { badArguments, type CommandFailure } from '../exit.js';
@@ -15,12 +16,12 @@ import { OBJECT_RESTORE_FLAGS } from '../kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionOf } from '../kubernetes/selection-flags.js';
 import { FROM_FLAG, TIMELINE_FLAG, UNPACK_FLAGS } from '../sources/source-flags.js';
 import { LOG_FLAGS } from '../wal/log-flags.js';
-import { lineOfReading } from './other-reading.js';
-import { INCOMPLETE_FLAG, SKIP_FLAGS, WRITE_FLAGS } from './write-target.js';
+import { doubtFailure, lineOfReading } from './other-reading.js';
+import { INCOMPLETE_FLAG, WRITE_FLAGS } from './write-target.js';
 
 /*
  * Declares the flags of `revert`, checks that they fit together, and turns them into a description
- * of what to take back. `tools/write/revert-choice.ts` then finds the revisions for it.
+ * of what to take back. `tools/write/recovery/` then finds the revisions for it.
  */
 
 export const REVERT_FLAGS = {
@@ -42,7 +43,6 @@ export const REVERT_FLAGS = {
   exact: boolFlag('revert only this key, even if it ends with "/"'),
   'all-keys': boolFlag('revert the changes of all keys, in place of a prefix'),
   ...WRITE_FLAGS,
-  ...SKIP_FLAGS,
   ...INCOMPLETE_FLAG,
   merge: boolFlag(
     'in values that were changed again, revert only the fields or lines of the change',
@@ -106,20 +106,21 @@ export function revertArguments(input: RevertInput): RevertArguments {
   };
 }
 
-/** Returns the refusal of a time that is in doubt, with a command line for each reading. */
-export function doubtFailure(error: DoubtfulSpanError, input: RevertInput): CommandFailure {
+/** Returns the refusal of a command line that is in doubt, with a line for each reading. */
+export function revertDoubt(
+  error: DoubtfulChangesError,
+  input: RevertInput,
+  { kind }: WantedChanges,
+): CommandFailure {
   const without = ['since', 'time', 'until', 'start-rev', 'end-rev'];
-  const line = ({ first, last }: RevisionRun): string => {
-    const added = [`--start-rev=${first}`, `--end-rev=${last}`];
-    return `  ${lineOfReading('revert', REVERT_FLAGS, input, { positionals: input.positionals, added, without })}`;
-  };
-  const { narrow, wide } = error.readings;
-  const lines = [
-    ...(narrow.first <= narrow.last ? ['To revert only what is certain:', line(narrow)] : []),
-    'To include what is in doubt:',
-    line(wide),
-  ];
-  return badArguments(`${error.message}. Nothing was changed.`, { hint: lines.join('\n') });
+  return doubtFailure(error, ({ first, last }) => {
+    const added =
+      kind === 'last-change'
+        ? [`--rev=${first}${last > first ? `..${last}` : ''}`]
+        : [`--start-rev=${first}`, `--end-rev=${last}`];
+    const { positionals } = input;
+    return lineOfReading('revert', REVERT_FLAGS, input, { positionals, added, without });
+  });
 }
 
 /**

@@ -1,78 +1,88 @@
+import { isLatest } from '../../base/recovery-target.js';
+import { withOtherBackupHint } from '../../tools/backup/backup-error.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
-import { requireSound } from '../../tools/sources/completeness.js';
+import { isJoined } from '../../tools/sources/abilities.js';
+import { NoChangeError } from '../../tools/sources/gaps.js';
+import type { SourceRequest } from '../../tools/sources/open/open-source.js';
+import { abandonedTimelines } from '../../tools/sources/open/stored-history.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
-import type { SourceState } from '../../tools/sources/source-diff.js';
-import { rangeCoverage } from '../../tools/write/actions/coverage.js';
-import { planKeyRestore } from '../../tools/write/key-restore-plan.js';
-import type { Undeletion } from '../../tools/write/undelete-choice.js';
-import type { WriteReport } from '../../tools/write/write-report.js';
-import { tellLeftOut } from './left-out.js';
+import type { WantedState } from '../../tools/sources/time/time-report.js';
+import { requireNoneDropped } from '../../tools/write/recovery/dropped-keys.js';
 import {
-  objectListeners,
-  objectOptions,
-  objectsJson,
-  restoreSelection,
-} from './restore-objects.js';
-import { runRevert, wholeRequest } from './run-revert.js';
-import { countsSummary, printReport, runWrite } from './write-keys.js';
-import type { WriteTarget } from './write-target.js';
+  chooseUndeletion,
+  requireLatestState,
+} from '../../tools/write/recovery/undelete-choice.js';
+import type { CommandLine } from '../frame/args/flag-set.js';
+import type { Period } from '../frame/args/time-flags.js';
+import { selectionScope } from '../kubernetes/selection-flags.js';
+import { noticesOn } from '../sources/named-source.js';
+import { connectedRequest, type Reader, withOpenKeys } from '../sources/open-keys.js';
+import { runRecovery } from './run-recovery.js';
+import { writeTarget } from './write-target.js';
 
-interface UndeleteRun {
-  readonly source: KeySource;
+export interface Undeletion {
+  readonly input: CommandLine;
+  /** Undefined for the cluster and its context's backups. */
+  readonly request: SourceRequest | undefined;
+  /** The source, if the user has named exactly one. */
+  readonly location: string | undefined;
+  readonly wanted: WantedState;
+  readonly period: Period;
   readonly range: SourceRange;
   readonly selection: Selection | undefined;
+  /**
+   * Set by `backup restore`, which has other defaults. It takes the keys of the latest state without
+   * a search for their deletion, copies them as they are into a cluster that has no Kubernetes
+   * namespaces, and lists its plan.
+   */
+  readonly isRestore?: boolean;
 }
 
 /**
- * Brings back what `chooseUndeletion` has chosen for the command `undelete`, and prints the result.
- * Unlike `revert`, it does not ask first.
+ * Runs `undelete`, or `backup restore` into a cluster.
  * @throws CommandFailure, also if something could not be restored
  */
-export function runUndelete(
-  choice: Undeletion,
-  run: UndeleteRun,
-  target: WriteTarget,
-): Promise<WriteReport> {
-  const { source, selection } = run;
-  const deletions = { source, selection, onlyDeletions: true, asks: false };
-  switch (choice.kind) {
-    case 'deletions':
-      return runRevert({ ...choice, ...deletions }, target);
-    case 'keys':
-      return restoreKeys(choice.state, run, target);
-    case 'objects':
-      return restoreSelection({ ...choice, source, requireSound }, target, (runs) =>
-        runRevert(wholeRequest(deletions, runs), target),
-      );
-  }
-}
+export async function runUndelete(asked: Undeletion, reader: Reader): Promise<void> {
+  const { input, location, wanted, range, selection, isRestore = false } = asked;
+  const { session, terminal } = reader;
+  const place = String(input.flags.to);
+  const request = asked.request && {
+    ...asked.request,
+    triesOtherBackups: location !== undefined,
+    namesBackup: true,
+  };
+  const scope = selection ? selectionScope(selection) : range;
 
-async function restoreKeys(
-  from: SourceState,
-  { range }: UndeleteRun,
-  target: WriteTarget,
-): Promise<WriteReport> {
-  const plan = await planKeyRestore({
-    ...target,
-    from,
-    into: target.cluster,
-    range,
-    replaces: target.overwrites ? 'all' : 'nothing',
-    objects: objectOptions(target),
-    objectsIfIn: 'source',
-    keepsLeasedObjects: target.lostLeases !== 'skip',
-  });
-  const report = await runWrite(plan, { ...target, ...objectListeners(target, true) });
-  await printReport(report, countsSummary(report, 'restored', objectsJson(report)), target);
-  if (report.isStopped) report.requireComplete();
-  await tellLeftOut(
-    {
-      source: from.source,
-      revision: from.source === target.cluster ? plan.revision : undefined,
-      coverage: () => rangeCoverage(from, range),
-    },
-    target,
-  );
-  report.requireComplete();
-  return report;
+  const undeleteFrom = async (source: KeySource): Promise<void> => {
+    if (location !== undefined && asked.period.since === undefined) requireLatestState(source);
+    const opened = await writeTarget(await session.at(place), input, terminal, scope);
+    // Without `--from` and `--to`, the source is the cluster itself.
+    const target = request || place ? opened : { ...opened, cluster: source };
+    const ifNothingFound = async (): Promise<void> => {
+      if (location === undefined || !isLatest(wanted.state)) return;
+      const timelines = abandonedTimelines(
+        location,
+        await connectedRequest(reader, request),
+        scope,
+      );
+      await requireNoneDropped(timelines, { ...target, range, selection });
+    };
+    try {
+      const recovery = await chooseUndeletion({
+        ...target,
+        ...asked,
+        source,
+        takesLatestState: isRestore,
+        objectsIfIn: isRestore ? 'cluster' : 'source',
+        onNotice: noticesOn(terminal),
+      });
+      const dialogue = { listsKeys: isRestore, namesBackups: request !== undefined };
+      const report = await runRecovery(recovery, target, dialogue);
+      if (report.written === 0 && !(isRestore && report.count('unchanged'))) await ifNothingFound();
+    } catch (error) {
+      if (error instanceof NoChangeError) await ifNothingFound();
+      throw location !== undefined && isJoined(source) ? withOtherBackupHint(error) : error;
+    }
+  };
+  await withOpenKeys(reader, [request], { scope }, ([source]) => undeleteFrom(source));
 }

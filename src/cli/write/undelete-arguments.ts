@@ -1,8 +1,9 @@
 import { boolFlag } from '../../base/flags/declaration.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import { ALL_KEYS, type SourceRange } from '../../tools/sources/source.js';
+import type { DoubtfulChangesError } from '../../tools/write/recovery/earlier-runs.js';
 import { keyRange } from '../etcdctl/kv/key-range.js';
-import { badArguments } from '../exit.js';
+import { badArguments, type CommandFailure } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 import { PREFIX_SWITCH } from '../frame/args/grammar.js';
 import { meansPrefix } from '../frame/args/key-or-prefix.js';
@@ -18,11 +19,12 @@ import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-f
 import { OBJECT_FLAGS } from '../kubernetes/selection-flags.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
 import { LOG_FLAGS } from '../wal/log-flags.js';
-import { INCOMPLETE_FLAG, SKIP_FLAGS, WRITE_FLAGS } from './write-target.js';
+import { doubtFailure, lineOfReading } from './other-reading.js';
+import { INCOMPLETE_FLAG, WRITE_FLAGS } from './write-target.js';
 
 /*
  * Declares the flags of `undelete`, checks that they fit together, and works out which keys or
- * objects the user has named. `tools/write/undelete-choice.ts` then decides what is brought back.
+ * objects the user has named. `tools/write/recovery/` then decides what is brought back.
  */
 
 export const UNDELETE_FLAGS = {
@@ -33,9 +35,10 @@ export const UNDELETE_FLAGS = {
   since: sinceFlag('restore what was deleted after this time, with its last value'),
   until: timeFlag('with --since: skip keys that were deleted after this time'),
   ...WRITE_FLAGS,
-  ...SKIP_FLAGS,
   ...INCOMPLETE_FLAG,
-  'with-leases': boolFlag('grant the leases of --from that the cluster lacks'),
+  'with-leases': boolFlag(
+    'grant the leases of --from that the cluster lacks (default: if it is of another cluster)',
+  ),
   ...OBJECT_RESTORE_FLAGS,
   ...OBJECT_FLAGS,
   selector: { ...OBJECT_FLAGS.selector, ifRepeated: 'refuse' as const },
@@ -121,6 +124,19 @@ export function undeleteRange({ flags }: UndeleteInput, asked: UndeleteArguments
   const isAlone = end === undefined && !flags.exact && !flags['from-key'];
   const prefix = isAlone ? key === '' || meansPrefix(key, flags.prefix) : flags.prefix;
   return keyRange(key, end, { prefix, 'from-key': flags['from-key'] });
+}
+
+/** Returns the refusal of a command line that is in doubt, with the state before each reading. */
+export function undeleteDoubt(error: DoubtfulChangesError, input: UndeleteInput): CommandFailure {
+  const { positionals } = input;
+  return doubtFailure(error, ({ first }) => {
+    const reading = {
+      positionals,
+      added: [`--rev=${first - 1}`],
+      without: ['since', 'time', 'until'],
+    };
+    return lineOfReading('undelete', UNDELETE_FLAGS, input, reading);
+  });
 }
 
 /** @throws CommandFailure unless the selection names an object, a release or a whole namespace */

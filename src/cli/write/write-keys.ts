@@ -4,7 +4,13 @@ import { type PlainValue, plainJson, plainObject } from '../../base/plain-value.
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { shownKey } from '../../base/shown-key.js';
 import { type ApplyOptions, applyPlan, type WritePlan } from '../../tools/write/apply-plan.js';
-import type { KeyOutcome, WriteReport } from '../../tools/write/write-report.js';
+import { originText, type SourceStates } from '../../tools/write/recovery/origin.js';
+import { FLAG_REMEDIES } from '../../tools/write/write-policy.js';
+import {
+  type KeyOutcome,
+  MAX_NAMED_KEYS,
+  type WriteReport,
+} from '../../tools/write/write-report.js';
 import { ProgressLine } from '../frame/terminal/progress-line.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { leaseId } from '../output/go-text.js';
@@ -17,10 +23,26 @@ import type { WriteTarget } from './write-target.js';
  * output looks alike. A command adds only its own summary lines and JSON fields.
  */
 
+/** A file or a backup has the leases of its keys. */
+const FILE_REMEDIES = {
+  lostLease: `${FLAG_REMEDIES.lostLease}; --with-leases grants the leases again`,
+};
+
 export interface WriteRun extends ApplyOptions {
   readonly terminal: Terminal;
   /** Returns what stderr says about a key. Default: {@link outcomeLine}. */
   readonly lineOf?: (outcome: KeyOutcome) => string;
+}
+
+/** How one kind of plan is shown. */
+export interface PlanView {
+  /** Whether the plan is shown even if it is carried out without a question. */
+  readonly isAlwaysShown: boolean;
+  /** Shows a plan by making a dry run of it, and returns the report of that. */
+  show(plan: WritePlan): Promise<WriteReport>;
+  /** The options of the real run. */
+  readonly run: Partial<WriteRun>;
+  summary(report: WriteReport): Summary;
 }
 
 /** Applies a plan, and shows the progress and the keys that are not as wanted. */
@@ -33,6 +55,7 @@ export function runWrite(plan: WritePlan, run: WriteRun): Promise<WriteReport> {
       : `Warning: ${quoteGo(key)} ${isDryRun ? 'would be' : 'was'} taken from the live lease ${leaseId(takenFrom)}\n`;
   return applyPlan(plan, {
     ...run,
+    remedies: { ...(plan.source?.kind === 'database' && FILE_REMEDIES), ...run.remedies },
     onOutcomes(outcomes) {
       const text = outcomes.map((each) => lineOf(each) + warning(each)).join('');
       if (text !== '') {
@@ -53,10 +76,37 @@ export function runWrite(plan: WritePlan, run: WriteRun): Promise<WriteReport> {
   });
 }
 
+/** Prints the first line of a plan: where its keys come from, and how old they are. */
+export async function tellOrigin(
+  from: SourceStates,
+  { decoding, terminal }: WriteTarget,
+): Promise<void> {
+  const text = await originText({ ...from, decoding, nowMillis: nodeClock.wallMillis() });
+  if (text !== undefined) terminal.error(`${text}\n`);
+}
+
 /** Names a key that is not as wanted, or that a dry run would write. */
-export function outcomeLine({ key, reason, change }: KeyOutcome): string {
+export function outcomeLine({ key, reason, change }: KeyOutcome, tense = 'would be'): string {
   if (change === undefined) return reason === undefined ? '' : `! ${quoteGo(key)} ${reason}\n`;
-  return `${{ created: '+', replaced: '~', deleted: '-' }[change]} ${quoteGo(key)} would be ${change}\n`;
+  return `${{ created: '+', replaced: '~', deleted: '-' }[change]} ${quoteGo(key)} ${tense} ${change}\n`;
+}
+
+/** Names a key that a restored state lacks, and that stays. */
+export function extraLine({ key, result }: KeyOutcome): string {
+  return result === 'extra' ? `? ${quoteGo(key)} was created since\n` : '';
+}
+
+/** The dry run that shows a plan and the real run would otherwise both name each conflict. */
+export function withoutRepeats(
+  lineOf: (outcome: KeyOutcome) => string,
+): (outcome: KeyOutcome) => string {
+  const printed = new Set<string>();
+  return (outcome) => {
+    const line = lineOf(outcome);
+    if (printed.has(line)) return '';
+    if (outcome.reason && printed.size < MAX_NAMED_KEYS) printed.add(line);
+    return line;
+  };
 }
 
 /** A command's own part of the result. Empty lines and undefined fields are left out. */
@@ -100,18 +150,23 @@ export async function printReport(
 }
 
 /** Returns the lines that count the keys that were not written. */
-export function leftLines(report: WriteReport, keptLabel: string, kept: number): string[] {
+export function leftLines(
+  report: WriteReport,
+  keptLabel: string,
+  kept: number,
+  leaseFlag = '--overwrite',
+): string[] {
   const line = (label: string, count: number, flag?: string): string =>
     count === 0 ? '' : `${label}: ${keyCount(count)}${flag ? ` (see ${flag})` : ''}`;
   return [
     line('already as wanted', report.count('unchanged')),
     line(keptLabel, kept, '--overwrite'),
-    line('left to a live lease', report.count('held'), '--take-leased'),
+    line('left to a live lease', report.count('held'), leaseFlag),
     line('left out because the lease is gone', report.count('no-lease'), '--without-leases'),
   ];
 }
 
-/** The summary of `import` and `undelete`. */
+/** The summary of `import`, `undelete` and `backup restore`. */
 export function countsSummary(report: WriteReport, verb: string, kubernetes?: PlainValue): Summary {
   const { written, grantedLeases, isDryRun } = report;
   const done = isDryRun ? `would be ${verb}` : verb;
@@ -119,7 +174,7 @@ export function countsSummary(report: WriteReport, verb: string, kubernetes?: Pl
   return {
     lines: [
       `${keyCount(written)} ${done}`,
-      grantedLeases ? `leases ${done}: ${grantedLeases}` : '',
+      grantedLine(report, verb),
       ...leftLines(report, 'kept because changed since', newer),
     ],
     fields: {
@@ -134,6 +189,10 @@ export function countsSummary(report: WriteReport, verb: string, kubernetes?: Pl
       kubernetes,
     },
   };
+}
+
+export function grantedLine({ grantedLeases, isDryRun }: WriteReport, verb: string): string {
+  return grantedLeases ? `leases ${isDryRun ? 'would be ' : ''}${verb}: ${grantedLeases}` : '';
 }
 
 export function keyCount(count: number): string {

@@ -7,7 +7,7 @@ import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import type { ApplyOptions } from '../../tools/write/apply-plan.js';
 import { WriteCheck } from '../../tools/write/write-check.js';
-import type { Acceptance } from '../../tools/write/write-shortfalls.js';
+import { policyOf, type WritePolicy } from '../../tools/write/write-policy.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
 import type { CommandLine } from '../frame/args/flag-set.js';
 import { CONFIRM_FLAGS, TO_FLAG } from '../frame/args/grammar.js';
@@ -41,14 +41,21 @@ export const WRITE_FLAGS = {
   'without-leases': boolFlag(
     'write keys whose lease is gone without a lease, so that they stay until they are deleted',
   ),
+  ...SKIP_FLAGS,
   ...TO_FLAG,
   ...CONFIRM_FLAGS,
 };
 
+const LEASE_FLAGS = {
+  'with-leases': 'grant',
+  'without-leases': 'drop',
+  'skip-lost-leases': 'skip',
+} as const;
+
 /** The cluster that a command changes, and how the command reports. */
 export interface WriteTarget
   extends Pick<ApplyOptions, 'check' | 'undoTimeline' | 'showsUndo'>,
-    Acceptance {
+    WritePolicy {
   readonly client: Client;
   readonly cluster: KeySource;
   readonly callOptions: () => CallOptions;
@@ -61,13 +68,7 @@ export interface WriteTarget
   readonly isDryRun: boolean;
   /** Whether the user has answered all questions with `--yes`. */
   readonly isConfirmed: boolean;
-  readonly overwrites: boolean;
   readonly addsDependencies: boolean;
-  /**
-   * What happens to a key whose lease is gone: the key is left out (`skip`), it is written without
-   * a lease (`drop`), or the lease is granted again (`grant`).
-   */
-  readonly lostLeases: 'skip' | 'drop' | 'grant';
   readonly settleMillis: number;
   readonly terminal: Terminal;
   readonly isJson: boolean;
@@ -89,12 +90,8 @@ export async function writeTarget(
   scope?: SourceRange,
 ): Promise<WriteTarget> {
   const { flags } = input;
-  const place = String(flags.into || flags.to || '');
-  requireAtMostOne(
-    new Set([...input.given].filter((name) => flags[name] === true)),
-    ['overwrite', 'keep-existing'],
-    ['with-leases', 'without-leases', 'skip-lost-leases'],
-  );
+  const place = String(flags.to || '');
+  const policy = writePolicy(input);
   const isDryRun = flags['dry-run'] === true;
   if (!isDryRun) session.requireWritable();
   const client = await session.client();
@@ -127,12 +124,8 @@ export async function writeTarget(
     isDryRun,
     check: isDryRun ? new WriteCheck(client, callOptions) : undefined,
     isConfirmed: flags.yes === true,
-    overwrites: flags.overwrite === true,
-    keepsExisting: flags['keep-existing'] === true,
-    skipsLostLeases: flags['skip-lost-leases'] === true,
-    allowsIncomplete: flags['allow-incomplete'] === true,
+    ...policy,
     addsDependencies: flags['with-dependencies'] === true,
-    lostLeases: lostLeasesOf(input),
     settleMillis: Number(flags.settle ?? 0),
     terminal,
     isJson: flags['write-out'] === 'json',
@@ -143,7 +136,22 @@ export async function writeTarget(
   };
 }
 
-function lostLeasesOf({ flags }: CommandLine): WriteTarget['lostLeases'] {
-  if (flags['with-leases']) return 'grant';
-  return flags['without-leases'] ? 'drop' : 'skip';
+/** @throws CommandFailure if the flags contradict each other */
+function writePolicy({ flags, given }: CommandLine): WritePolicy {
+  const isSet = (name: string): boolean => flags[name] === true;
+  requireAtMostOne(
+    new Set([...given].filter(isSet)),
+    ['overwrite', 'keep-existing'],
+    Object.keys(LEASE_FLAGS),
+  );
+  const chosen = Object.entries(LEASE_FLAGS).find(([name]) => isSet(name))?.[1];
+  return policyOf({
+    overwrite: isSet('overwrite'),
+    keepExisting: isSet('keep-existing'),
+    takeLeased: isSet('take-leased'),
+    deleteCreated: isSet('delete-created'),
+    allowIncomplete: isSet('allow-incomplete'),
+    // `--with-leases=false` turns the default for another cluster off.
+    lostLeases: chosen ?? (given.has('with-leases') ? 'stop' : undefined),
+  });
 }

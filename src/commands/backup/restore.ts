@@ -1,24 +1,31 @@
 import type { LogLevel } from '../../base/logger.js';
+import { isLatest, type RestoreWords } from '../../base/recovery-target.js';
 import { shellWord } from '../../base/shell-word.js';
 import { requireNoShortfall } from '../../base/shortfall.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { backupFailure } from '../../cli/backup/backup-failure.js';
-import { putBackKeys } from '../../cli/backup/partial-restore.js';
 import {
-  type BackupRestoreFlags,
   checkRestoreFlags,
   dataTargetOf,
   BACKUP_RESTORE_FLAGS as FLAGS,
   type Input,
+  type ResolvedInput,
   resolvedInput,
+  selectionToPutBack,
+  withKeyOfContext,
 } from '../../cli/backup/restore-flags.js';
 import { reportJson, reportText } from '../../cli/backup/restore-report.js';
 import { restoreRequest } from '../../cli/backup/restore-request.js';
 import { requireDirectoryName } from '../../cli/backup/restore-target-name.js';
 import { restoreWords } from '../../cli/backup/restore-words.js';
 import { snapshotOutput } from '../../cli/backup/snapshot-output.js';
-import { chosenLocation, storeArguments } from '../../cli/backup/store-arguments.js';
+import {
+  chosenLocation,
+  type StoreArguments,
+  storeArguments,
+} from '../../cli/backup/store-arguments.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
+import { keyRange } from '../../cli/etcdctl/kv/key-range.js';
 import { RestoreCommand } from '../../cli/frame/bases/restore-command.js';
 import { PROGRAMS, type ProgramName, type Section } from '../../cli/frame/catalog/programs.js';
 import type { Context } from '../../cli/frame/connection/contexts-file.js';
@@ -28,8 +35,8 @@ import { isJson } from '../../cli/reading.js';
 import { warnOfLag } from '../../cli/sources/database-only.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState } from '../../cli/sources/source-flags.js';
+import { runUndelete } from '../../cli/write/run-undelete.js';
 import { RpcError } from '../../protocol/proto/errors.js';
-import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
 import { restoreBackup, type WithBackup } from '../../tools/backup/restore/restore-backup.js';
 import {
   type Source,
@@ -44,7 +51,7 @@ import {
 export default class BackupRestore extends RestoreCommand {
   static override summary = 'Restores a backup to data directories or a running cluster';
   static override description =
-    'Restores the latest state in a directory or bucket to a new data directory: the last full backup plus the incremental backups after it. For point-in-time recovery, use --time, --rev and --timeline. To restore one specific backup, give --tag, a name from "backup list" or a file. If --name is a member in the backup, its peer URLs are kept. The data is verified against the manifests first, and each directory is created atomically. The revision of Kubernetes data is raised above all that the store knows.\n\nWith --kubeadm or --static-pod, takes the name, URLs and directory from the manifest or the systemd unit of etcd, on this node or else in the backup, and implies --for kubernetes. It refuses if the other members still have a quorum. --with-files also puts the included files back. Exits with 7 if an essential program lacks a file, or the node lacks an at-rest key.\n\nIf --to is a running cluster, restores the keys with a prefix into it instead, or the Kubernetes objects selected by --namespace, --kind and --name.';
+    'Restores the latest state in a directory or bucket to a new data directory: the last full backup plus the incremental backups after it. For point-in-time recovery, use --time, --rev and --timeline. To restore one specific backup, give --tag, a name from "backup list" or a file. If --name is a member in the backup, its peer URLs are kept. The data is verified against the manifests first, and each directory is created atomically. The revision of Kubernetes data is raised above all that the store knows.\n\nWith --kubeadm or --static-pod, takes the name, URLs and directory from the manifest or the systemd unit of etcd, on this node or else in the backup, and implies --for kubernetes. It refuses if the other members still have a quorum. --with-files also puts the included files back. Exits with 7 if an essential program lacks a file, or the node lacks an at-rest key.\n\nIf --to is a running cluster, restores a key or a prefix into it instead, or the Kubernetes objects selected by --namespace, --kind and --name, by the rules of "undelete".';
   static override knownAs = [
     'restore [latest] [-r|--repo=DIR] [-t|--target|--to=NEW_DIR=restored.etcd] => --from DIR --to NEW_DIR',
     'restore BACKUPS [-t|--target|--to=NEW_DIR=restored.etcd] => --from BACKUPS --to NEW_DIR',
@@ -52,13 +59,14 @@ export default class BackupRestore extends RestoreCommand {
   static override formats = ['simple', 'json'] as const;
   static override hasNumericIds = true;
   static override usage =
-    'backup restore [options] [key --prefix] --from <backups> --to <data dir or cluster>';
+    'backup restore [options] [key] --from <backups> --to <data dir or cluster>';
   static override examples = [
     '<%= config.bin %> backup restore --from backups --to restored.etcd',
     '# Point-in-time recovery of all members of a Kubernetes cluster\n<%= config.bin %> backup restore --from backups --time 2026-01-31T12:00:00Z --all-members --to restored',
     '# A lost control-plane node\n<%= config.bin %> backup restore --from backups --identity key.txt --kubeadm --with-files',
     '# For k3s, RKE2 or Talos\n<%= config.bin %> backup restore --from backups --to-snapshot restored.db',
     '# Only some keys\n<%= config.bin %> backup restore /app/ --prefix --from backups --to 127.0.0.1:2379 --dry-run',
+    '# One key that was overwritten\n<%= config.bin %> backup restore /app/color --from backups --to 127.0.0.1:2379 --overwrite',
     '# A Kubernetes namespace\n<%= config.bin %> backup restore --from backups --to 127.0.0.1:2379 --namespace shop',
   ];
   static override section: Section = 'Cluster maintenance commands';
@@ -69,22 +77,23 @@ export default class BackupRestore extends RestoreCommand {
   protected override async execute(typed: Input): Promise<void> {
     const { terminal } = this;
     const context = await contextOf(this.parsedArguments, terminal);
-    const input = resolvedInput(withContext(typed, context, terminal));
+    const input = resolvedInput(withContext(withKeyOfContext(typed, context), context, terminal));
     const { flags } = input;
     const named = storeArguments('backup restore', '', input.positionals);
     this.checkFlags(flags);
     checkRestoreFlags(input);
     await requireDirectoryName(this.parsedArguments, terminal);
-    const state = chosenState(flags);
-    const isIntoCluster = dataTargetOf(input) === 'cluster';
+    const words = restoreWords('etcdkit backup restore', this.argv, flags);
+    if (dataTargetOf(input) === 'cluster') return this.#intoCluster(input, named, words);
     // A restore into files accepts any format of `-w`, and prints plain text for all but JSON.
-    const format = isIntoCluster ? this.requireFormat() : this.format;
-    // The history of selected objects is read from the same backup as their state.
-    const shared = isIntoCluster ? {} : undefined;
-    const options = { ...sourceOptions({ terminal, flags, format, state }), shared };
+    const options = sourceOptions({
+      terminal,
+      flags,
+      format: this.format,
+      state: chosenState(flags),
+    });
     const withBackup: WithBackup<Source> = async (keptPrefix, work) => {
       const location = await chosenLocation(named, flags.tag);
-      const words = restoreWords('etcdkit backup restore', this.argv, flags);
       const request = { ...options, location, isBackup: true, keptPrefix, restoreWords: words };
       return withSource(request, async (source) => {
         if (source.backup === undefined) throw new Error('the backup was not unpacked');
@@ -95,11 +104,7 @@ export default class BackupRestore extends RestoreCommand {
         });
       });
     };
-    if (!isIntoCluster) return this.#restoreToFiles(input, context, options, withBackup);
-    // Read the file of `--encryption-provider-config` now, so that a mistake in it shows before the
-    // backup is downloaded.
-    await decodeOptions(flags);
-    await withBackup(undefined, (backup, source) => this.#putBack(backup, flags, source, options));
+    await this.#restoreToFiles(input, context, options, withBackup);
   }
 
   /** Writes data directories or a snapshot file, and then the included files. */
@@ -134,13 +139,39 @@ export default class BackupRestore extends RestoreCommand {
     return this.parsedArguments.flags.debug === true ? 'info' : 'warn';
   }
 
-  /** Writes some keys or Kubernetes objects of the backup into a running cluster. */
-  async #putBack(
-    snapshot: RecoveredSnapshot,
-    flags: BackupRestoreFlags,
-    source: Source,
-    sourceOptions: SourceOptions,
+  /** Writes some keys or Kubernetes objects of a backup into a running cluster, as `undelete` does. */
+  async #intoCluster(
+    input: ResolvedInput,
+    named: StoreArguments,
+    words: RestoreWords,
   ): Promise<void> {
+    const { terminal } = this;
+    const { flags, key } = input;
+    const format = this.requireFormat();
+    // Read the file of `--encryption-provider-config` now, so that a mistake in it shows before the
+    // backup is downloaded.
+    await decodeOptions(flags);
+    const selection = selectionToPutBack(flags, input.given);
+    const range = keyRange(key ?? flags.prefix, undefined, { prefix: !key, 'from-key': false });
+    const location = await chosenLocation(named, flags.tag);
+    await warnOfLag({ name: location, withName: (text) => text }, location, terminal);
+    const state = chosenState(flags);
+    const request = {
+      ...sourceOptions({ terminal, flags, format, state }),
+      location,
+      isBackup: true,
+      restoreWords: words,
+      // The deletion of objects is looked for in the history of the backups.
+      readsChanges: selection !== undefined && isLatest(state),
+    };
+    const undeletion = {
+      // The commands that are printed as advice read the same backups.
+      input: { ...input, flags: { ...flags, from: [location] } },
+      ...{ request, location, range, selection },
+      wanted: { state },
+      period: { since: undefined, until: undefined },
+      isRestore: true,
+    };
     const { flags: values, given } = this.parsedArguments;
     const session = await Session.open({
       terminal: this.terminal,
@@ -151,10 +182,11 @@ export default class BackupRestore extends RestoreCommand {
       loggerName: values.debug ? 'etcd-client' : undefined,
     });
     try {
-      const { terminal } = this;
-      await putBackKeys({ terminal, snapshot, flags, given, session, source, sourceOptions });
+      await runUndelete(undeletion, { session, terminal, format, flags, writes: true });
     } catch (error) {
-      throw error instanceof RpcError ? await session.explained(callFailure(error)) : error;
+      throw error instanceof RpcError
+        ? await session.explained(callFailure(error))
+        : backupFailure(error);
     } finally {
       session.close();
     }

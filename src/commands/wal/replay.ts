@@ -23,7 +23,7 @@ import { choosePace } from '../../tools/write/wal-replay/choose-pace.js';
 import { replayConflicts } from '../../tools/write/wal-replay/endangered-keys.js';
 import { LogReplay, type Pace } from '../../tools/write/wal-replay/log-replay.js';
 import { WriteCheck } from '../../tools/write/write-check.js';
-import { FLAG_REMEDIES } from '../../tools/write/write-shortfalls.js';
+import { FLAG_REMEDIES } from '../../tools/write/write-policy.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'endpoints of the cluster that gets the writes', {
@@ -78,7 +78,7 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
       const pace = await this.#pace(log, speed, flags);
       const limits = log.limits({ from });
       for (const note of limits.notes) display.tell(`${note}\n`);
-      const hint = FLAG_REMEDIES.allowsIncomplete;
+      const hint = FLAG_REMEDIES.incomplete;
       const missing = (flags['allow-incomplete'] ? [] : limits.faults).map(
         (text): Shortfall => ({ kind: 'missing-in-log', text, hint }),
       );

@@ -15,9 +15,9 @@ import { spanText } from '../sources/gaps.js';
 import { openSource } from '../sources/open/open-source.js';
 import type { SourceRange } from '../sources/source.js';
 import { applyPlan } from '../write/apply-plan.js';
-import { type KeyPlan, planKeyRestore } from '../write/key-restore-plan.js';
+import { planState, type StatePlan } from '../write/state-plan.js';
 import { WriteCheck } from '../write/write-check.js';
-import type { Decisions, Remedies } from '../write/write-shortfalls.js';
+import { policyOf, type Remedies, type WritePolicy } from '../write/write-policy.js';
 import { exportedError } from './access.js';
 import { partsOf, requireCurrent, type Source, type SourceParts } from './source.js';
 
@@ -169,7 +169,8 @@ export interface RestoreOptions {
   readonly deleteCreated?: boolean | undefined;
   /**
    * What to do with a key whose lease no longer exists in the cluster: `skip` the key, `drop` the
-   * lease and write the key without one, or `grant` the lease again. Default: nothing is written.
+   * lease and write the key without one, or `grant` the lease again. Default: it is granted if the
+   * source is of another cluster, and otherwise nothing is written.
    */
   readonly lostLeases?: 'skip' | 'drop' | 'grant' | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -215,13 +216,13 @@ export interface RestoreResult {
 /** The internal plan behind each exported one, which callers cannot reach and so cannot rely on. */
 const plans = new WeakMap<
   RestorePlan,
-  { plan: KeyPlan; from: Source; into: Source; accepted: Decisions }
+  { plan: StatePlan; from: Source; into: Source; policy: WritePolicy }
 >();
 
 const REMEDIES: Remedies = {
-  keepsExisting: 'the option overwrite replaces them, and keepExisting leaves them as they are',
-  skipsLostLeases: 'the option lostLeases says what becomes of those keys',
-  allowsIncomplete: 'the option allowIncomplete writes what the source has',
+  conflict: 'the option overwrite replaces them, and keepExisting leaves them as they are',
+  lostLease: 'the option lostLeases says what becomes of those keys',
+  incomplete: 'the option allowIncomplete writes what the source has',
 };
 
 /**
@@ -233,30 +234,18 @@ export async function planRestore(
   into: Source,
   options: RestoreOptions = {},
 ): Promise<RestorePlan> {
-  const { overwrite, deleteCreated, lostLeases, signal } = options;
+  const { signal } = options;
+  const policy = policyOf(options);
   const [stored, cluster] = pairOf(from, into);
   if (cluster.client === undefined)
     throw new ToolError('invalid-argument', `${into.name} is not a cluster`);
   await requireLastChanges(stored.source);
-  const plan = await planKeyRestore({
-    from: stored,
-    into: cluster.source,
-    range: stored.range,
-    replaces: overwrite ? 'all' : 'nothing',
-    deletesCreated: deleteCreated,
-    lostLeases,
-    signal,
-  }).catch((error: unknown) => {
+  const wanted = { from: stored, into: cluster.source, range: stored.range, signal };
+  const plan = await planState(wanted).catch((error: unknown) => {
     throw exportedError(error, signal);
   });
   const exported = { revision: plan.revision };
-  const accepted = {
-    overwrites: overwrite,
-    keepsExisting: options.keepExisting,
-    skipsLostLeases: lostLeases === 'skip',
-    allowsIncomplete: options.allowIncomplete,
-  };
-  plans.set(exported, { plan, from, into, accepted });
+  plans.set(exported, { plan, from, into, policy });
   return exported;
 }
 
@@ -281,7 +270,7 @@ export async function applyRestore(
   const result = { written: 0, notRestored: 0 };
   try {
     const report = await applyPlan(known.plan, {
-      ...known.accepted,
+      ...known.policy,
       remedies: REMEDIES,
       client: cluster.client,
       cluster: cluster.source,
@@ -293,7 +282,7 @@ export async function applyRestore(
       onOutcomes(outcomes) {
         for (const { key, result: outcome, takenFrom } of outcomes) {
           if (takenFrom !== undefined) options.onTaken?.(key, takenFrom);
-          if (outcome === 'unchanged') continue;
+          if (outcome === 'unchanged' || outcome === 'extra') continue;
           result[outcome === 'written' ? 'written' : 'notRestored']++;
           onKey?.(key, outcome);
         }

@@ -125,6 +125,8 @@ export interface JoinedSource extends ExtensibleSource {
    * @param span if given, there are none unless these revisions are among the doubted ones
    */
   joinDoubts(span?: RevisionSpan): Shortfall[];
+  /** See {@link glanceAt}. */
+  glance<T>(read: () => Promise<T>): Promise<T | undefined>;
   /** Returns the restores that the reads so far have passed, oldest first. */
   restores(): readonly Restore[];
   /** Opens the backups, and returns their timeline; undefined if none of them fit the history. */
@@ -183,6 +185,14 @@ export async function isUncertainAt(
   revision: number,
 ): Promise<boolean> {
   return hasLog(source) && source.isUncertain(range, revision);
+}
+
+/**
+ * Runs reads that only look for further evidence, and that the answer does not rest on. If they need
+ * a backup or a log that cannot be used, the result is undefined, and the source has no shortfall.
+ */
+export function glanceAt<T>(source: KeySource, read: () => Promise<T>): Promise<T | undefined> {
+  return isJoined(source) ? source.glance(read) : read();
 }
 
 /** See {@link JoinedSource.obstacles}. */

@@ -21,6 +21,7 @@ import {
   type KeyPage,
   PAGE_BYTES,
   type PageRequest,
+  type SourceBackup,
   type SourceChange,
   type SourceIdentity,
   type SourceRange,
@@ -44,6 +45,8 @@ export interface DatabaseSourceOptions {
   /** Limits the keys that can be read. A smaller scope is faster. Default: all keys. */
   readonly scope?: SourceRange | undefined;
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
+  /** The backup from which the file was unpacked. */
+  readonly backup?: SourceBackup | undefined;
   /** Whether to verify a snapshot's hash while the snapshot is read. Default: false. */
   readonly checksHash?: boolean | undefined;
   /**
@@ -87,6 +90,10 @@ export class DatabaseSource implements UnsortedSource {
   static async open(options: DatabaseSourceOptions): Promise<DatabaseSource> {
     const { fs, path, temporary } = options;
     return new DatabaseSource(options, await ReadableDatabase.open(fs, path, temporary));
+  }
+
+  get backup(): SourceBackup | undefined {
+    return this.#options.backup;
   }
 
   shortfalls(): Shortfall[] {

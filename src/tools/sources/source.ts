@@ -57,6 +57,17 @@ export interface SourceIdentity {
   readonly position?: LogPosition | undefined;
 }
 
+/** The full backup that a source begins with. Times are in ms since 1970. */
+export interface SourceBackup {
+  readonly name: string;
+  /** Hexadecimal. */
+  readonly clusterId: string;
+  readonly revision: number;
+  readonly startMillis: number;
+  /** Up to when the changes after it are stored, if that is known. */
+  readonly untilMillis?: number | undefined;
+}
+
 /** The revisions that can be read. */
 export interface SourceRevisions {
   /** Revision of the last change. */
@@ -262,6 +273,7 @@ export interface KeySource extends KeyStates, KeyChanges, CheckedSource {
   readonly kind: 'cluster' | 'database';
   /** The name that the user typed. Used in messages. */
   readonly name: string;
+  readonly backup?: SourceBackup | undefined;
   identity(): Promise<SourceIdentity>;
   close(): Promise<void>;
 }

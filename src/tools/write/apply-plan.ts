@@ -16,10 +16,14 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { suitsDryRun } from '../../protocol/proto/read-requests.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { ApiServer } from '../kubernetes/objects/api-server.js';
+import { isJoined } from '../sources/abilities.js';
+import { Completeness } from '../sources/completeness.js';
 import type { KeySource } from '../sources/source.js';
 import type { ObjectWrites } from './object-writes.js';
+import { PlanLeases } from './plan-leases.js';
 import { Undo } from './undo.js';
 import type { CheckedWrite, WriteCheck } from './write-check.js';
+import { FLAG_REMEDIES, type Remedies, type WritePolicy } from './write-policy.js';
 import {
   type KeyOutcome,
   type ObjectPlan,
@@ -29,20 +33,14 @@ import {
   type Reasons,
   WriteReport,
 } from './write-report.js';
-import {
-  type Decisions,
-  FLAG_REMEDIES,
-  type Remedies,
-  sourceShortfalls,
-} from './write-shortfalls.js';
 
 /*
  * Carries out the plan of any command that changes many keys: `import`, `undelete`, `revert`, `cp`,
  * `mv` and others. A plan only says which keys should have which content. The rules that make
  * writing safe are all here, so that they hold for every command:
  * - The plan is first rehearsed, which only reads. If that finds a conflict, a lost lease or an
- *   incomplete source, and the user has not accepted it, nothing is written.
- * - A key that is attached to a lease, such as a lock, is not detached from it, unless the plan
+ *   incomplete source, and the policy does not settle it, nothing is written.
+ * - A key that is attached to a lease, such as a lock, is not detached from it, unless the policy
  *   allows that.
  * - A key is written only if nobody has changed it since the plan saw it.
  * - A key is read again afterwards, to notice a client that overwrites or deletes it again.
@@ -73,18 +71,7 @@ export interface WritePlan {
    * and a real run calls it twice: the first time is the rehearsal.
    */
   write(writer: Writer): Promise<void>;
-  /**
-   * Whether a key whose lease the cluster lacks is written without it. Otherwise it is left out.
-   */
-  readonly dropsLostLeases?: boolean | undefined;
-  /** Returns the TTL with which a lease that the cluster lacks is granted, if there is one. */
-  readonly leaseSeconds?: ((id: bigint) => Promise<number | undefined>) | undefined;
-  /**
-   * Whether a write may detach a key from its present lease. Otherwise such a key is not written,
-   * and is reported as `held`.
-   */
-  readonly takesLeased?: boolean | undefined;
-  /** What the plan reads its keys from. Its shortfalls become those of the report. */
+  /** What the plan reads its keys and their leases from. Its shortfalls become those of the report. */
   readonly source?: KeySource | undefined;
   /** What the planning has found out that the plan lacks. */
   readonly shortfalls?: readonly Shortfall[] | undefined;
@@ -94,7 +81,7 @@ export interface WritePlan {
  * Where and how a plan is carried out. The progress listener gets the number of keys written so
  * far, and a total of 0 because the total is not known.
  */
-export interface ApplyOptions extends OperationOptions, Decisions {
+export interface ApplyOptions extends OperationOptions, WritePolicy {
   readonly client: {
     readonly kv: Pick<Client['kv'], 'range' | 'txn'>;
     readonly lease: Pick<Client['lease'], 'timeToLive' | 'grant'>;
@@ -129,7 +116,7 @@ export interface ApplyOptions extends OperationOptions, Decisions {
    * is read back gets a second outcome.
    */
   readonly onOutcomes?: ((outcomes: readonly KeyOutcome[]) => void | Promise<void>) | undefined;
-  readonly beforeObjects?: ((planned: ObjectPlan, soFar: WriteReport) => Promise<void>) | undefined;
+  readonly beforeObjects?: ((planned: ObjectPlan) => Promise<void>) | undefined;
   readonly afterObjects?: ((report: ObjectReport) => Promise<void>) | undefined;
   /** Gets what was done before an error. */
   readonly onFailure?: ((soFar: WriteReport) => void) | undefined;
@@ -161,9 +148,7 @@ function newReport(isDryRun: boolean, options: ApplyOptions): WriteReport {
 /** Finds the outcomes of a plan by reads alone, and tells no listener of them. */
 async function rehearse(plan: WritePlan, options: ApplyOptions): Promise<WriteReport> {
   const silent = { onOutcomes: undefined, beforeObjects: undefined, afterObjects: undefined };
-  // Without `cluster`, changes of Kubernetes objects get no checks. Those find nothing that stops
-  // a plan, and may ask an API server.
-  const reading = { ...options, ...silent, cluster: undefined };
+  const reading = { ...options, ...silent };
   const writer = new Writer(plan, reading, () => {}, newReport(true, options));
   writer.isRehearsal = true;
   await writer.run();
@@ -180,7 +165,7 @@ async function stop(rehearsal: WriteReport, options: ApplyOptions): Promise<Writ
     ),
   );
   await options.onOutcomes?.(report.notWritten.filter(({ key }) => !ofObjects.has(keyText(key))));
-  for (const planned of report.objects) await options.beforeObjects?.(planned, report);
+  for (const planned of report.objects) await options.beforeObjects?.(planned);
   return report;
 }
 
@@ -219,6 +204,7 @@ export class Writer {
   readonly #progress: Progress;
   readonly #reads = new Packer();
   readonly #undo = new Undo((prefix) => this.#mayRead(prefix));
+  readonly #leases: PlanLeases;
   #objectWrites: ObjectWrites | undefined;
 
   constructor(plan: WritePlan, options: ApplyOptions, progress: Progress, report: WriteReport) {
@@ -226,7 +212,16 @@ export class Writer {
     this.#options = report.isDryRun ? { ...options, client: readingOnly(options.client) } : options;
     this.#progress = progress;
     this.report = report;
-    report.grantedLeases ??= plan.leaseSeconds && 0;
+    this.#leases = new PlanLeases(plan.source, this.#options, report);
+  }
+
+  get policy(): WritePolicy {
+    return this.#options;
+  }
+
+  /** Whether the keys of a lease are written without it, because it is gone. */
+  dropsLease(id: bigint): Promise<boolean> {
+    return this.#leases.drops(id);
   }
 
   async run(): Promise<void> {
@@ -261,8 +256,10 @@ export class Writer {
     return new Writer(plan, { ...this.#options, ...cluster }, this.#progress, this.report).run();
   }
 
-  async read(key: Buffer): Promise<KeyValue | undefined> {
-    return (await this.#options.client.kv.range({ key }, this.#callOptions())).kvs[0];
+  /** Reads a key, and the revision of the cluster. */
+  async read(key: Buffer): Promise<{ keyValue: KeyValue | undefined; revision: number }> {
+    const { kvs, header } = await this.#options.client.kv.range({ key }, this.#callOptions());
+    return { keyValue: kvs[0], revision: header?.revision ?? 0 };
   }
 
   /**
@@ -278,9 +275,9 @@ export class Writer {
       kv,
       lease,
       isDryRun,
-      dropsLostLeases: this.#plan.dropsLostLeases,
+      dropsLostLeases: this.policy.lostLeases === 'drop',
       callOptions: () => this.#callOptions(),
-      supplyLease: (id) => this.#grant(id),
+      supplyLease: (id, key) => this.#leases.grant(id, key),
     });
     for await (const outcomes of transactions) {
       if (!isDryRun) this.#noteWritten(outcomes, unchecked);
@@ -329,7 +326,7 @@ export class Writer {
   async objects({ source, plan }: ObjectPlan): Promise<void> {
     const { restoreShortfalls } = await import('../kubernetes/objects/restore-shortfalls.js');
     const { report } = this;
-    await this.#options.beforeObjects?.({ source, plan }, report);
+    await this.#options.beforeObjects?.({ source, plan });
     for (const { keyValue } of report.isDryRun ? plan.writes.keys() : []) {
       const { key, value } = keyValue;
       const refusal = await this.#refusalOf({ key, content: { value, lease: 0n } });
@@ -384,7 +381,8 @@ export class Writer {
       const [allowed, refused] = [[] as JudgedWrite[], [...leftOut]];
       for (const each of await this.#withoutObjects(writes)) {
         const write = { ...each, holder: holders.get(keyText(each.key)) };
-        if (this.#plan.takesLeased || detachedLease(write) === undefined) allowed.push(write);
+        const mayDetach = this.policy.takesLeased || write.isMove;
+        if (mayDetach || detachedLease(write) === undefined) allowed.push(write);
         else refused.push({ key: write.key, result: 'held' });
       }
       await this.record(refused, reasons);
@@ -398,8 +396,9 @@ export class Writer {
    */
   async #withoutObjects(writes: readonly PlannedWrite[]): Promise<readonly PlannedWrite[]> {
     const { cluster, decoding = {}, apiServer } = this.#options;
-    if (!cluster || writes.every(({ notAfter, isChecked }) => notAfter === 0 || isChecked))
-      return writes;
+    // These checks find nothing that stops a plan, and may ask an API server.
+    if (!cluster || this.isRehearsal) return writes;
+    if (writes.every(({ notAfter, isChecked }) => notAfter === 0 || isChecked)) return writes;
     const { ObjectWrites } = await import('./object-writes.js');
     this.#objectWrites ??= new ObjectWrites(this, { cluster, decoding, apiServer });
     return this.#objectWrites.others(writes);
@@ -472,25 +471,6 @@ export class Writer {
     }
   }
 
-  /**
-   * Grants a lease that the cluster lacks, with its original id and its full TTL, as the restore of
-   * a snapshot does. Returns false if the plan knows no TTL for it.
-   */
-  async #grant(ID: bigint): Promise<boolean> {
-    const TTL = await this.#plan.leaseSeconds?.(ID);
-    if (TTL === undefined) return false;
-    try {
-      const options = { ...this.#callOptions(), expected: 'LeaseExist' } as const;
-      if (!this.report.isDryRun) await this.#options.client.lease.grant({ ID, TTL }, options);
-    } catch (error) {
-      // The client repeats a grant whose answer was lost, and the second attempt then finds the
-      // lease.
-      if (!isEtcdError(error, 'LeaseExist')) throw error;
-    }
-    this.report.grantedLeases = (this.report.grantedLeases ?? 0) + 1;
-    return true;
-  }
-
   #txn(request: Partial<TxnRequest>): Promise<TxnResponse> {
     this.#options.signal?.throwIfAborted();
     return this.#options.client.kv.txn(request, { ...this.#callOptions(), expected: 'any' });
@@ -499,6 +479,25 @@ export class Writer {
   #callOptions(): CallOptions {
     return this.#options.callOptions?.() ?? {};
   }
+}
+
+/**
+ * Returns the reasons for which the keys that were read from a source may be wrong or too few. These
+ * are no such reason:
+ * - An unusable backup. The states that are read past it are right, and its revisions show as a gap.
+ * - A database that may be out of date. `requireLastChanges` has refused it, unless the user has
+ *   named a revision that it has.
+ * - That nothing proves a backup to be continued by the later history. That is usual after a
+ *   compaction, and the keys are those of the backup all the same. `planRevert` has the doubt if
+ *   the changes to take back are themselves unproven.
+ */
+async function sourceShortfalls(source: KeySource): Promise<Shortfall[]> {
+  const { shortfalls } = await Completeness.of(source);
+  const doubts = isJoined(source) ? source.joinDoubts().map(({ text }) => text) : [];
+  return shortfalls.filter(
+    ({ kind, text }) =>
+      kind !== 'unusable-backup' && kind !== 'stale-database' && !doubts.includes(text),
+  );
 }
 
 /** Returns the live lease from which a write would detach its key, if there is one. */

@@ -9,7 +9,7 @@ import type { KeyOutcome } from './write-report.js';
  * changes have created are deleted last, when the restored objects no longer refer to them.
  */
 export function revertWrites(plan: RevertPlan): WritePlan {
-  const { source, lostLeases, overwrites, takesLeased } = plan.options;
+  const { source } = plan.options;
   const { restore, steps, deletion } = plan.objects;
   async function* batches(): AsyncGenerator<PlanBatch> {
     for await (const some of plan.steps()) {
@@ -27,9 +27,6 @@ export function revertWrites(plan: RevertPlan): WritePlan {
     }
   }
   return {
-    dropsLostLeases: lostLeases === 'drop',
-    leaseSeconds: lostLeases === 'grant' ? (id) => source.leaseSeconds(id) : undefined,
-    takesLeased: overwrites || takesLeased,
     source,
     shortfalls: plan.shortfalls,
     async write(writer) {

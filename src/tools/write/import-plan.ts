@@ -4,6 +4,7 @@ import { ToolError } from '../../base/tool-error.js';
 import type { ConditionalWrite } from '../../client/bulk-write.js';
 import type { PlanBatch, WritePlan, Writer } from './apply-plan.js';
 import type { RecordWrite } from './import/record-decoder.js';
+import type { WritePolicy } from './write-policy.js';
 
 /*
  * Turns the records of a file into a write plan for `import`. `import/` parses the file, and
@@ -17,21 +18,14 @@ const MAX_REMEMBERED_KEYS = 2_000_000;
 
 type Batches = AsyncIterable<readonly RecordWrite[]>;
 
-export interface ImportOptions {
+export interface ImportOptions extends Pick<WritePolicy, 'overwrites'> {
   /** Reads the whole file. It is called twice: to check the file (`isCheck`), and to write it. */
   readonly read: (isCheck: boolean) => Batches;
   /**
-   * Which existing keys are replaced:
-   * - `nothing`: none, unless a record states the key's exact revision as a condition.
-   * - `same-cluster`: the file comes from this cluster, so its revisions are meaningful here. A key
-   *   is replaced if it has not changed since the revision in its record.
-   * - `all`: every key.
+   * Whether the file comes from this cluster, so that its revisions are meaningful here. A key is
+   * then replaced if it has not changed since the revision in its record.
    */
-  readonly replaces: 'nothing' | 'same-cluster' | 'all';
-  /**
-   * Whether a key whose lease the cluster lacks is written without it. Otherwise it is left out.
-   */
-  readonly dropsLostLeases: boolean;
+  readonly isSameCluster?: boolean | undefined;
   /** Default: {@link MAX_REMEMBERED_KEYS}. */
   readonly maxRememberedKeys?: number;
   readonly signal?: AbortSignal | undefined;
@@ -42,26 +36,52 @@ export interface ImportOptions {
  * @throws ToolError if a key occurs with different values; the errors of `read`
  */
 export async function planImport(options: ImportOptions): Promise<WritePlan> {
-  const { read, replaces, dropsLostLeases, signal } = options;
-  if (replaces === 'nothing') await refuseContradictions(read(true), options);
-  else for await (const _writes of read(true)) signal?.throwIfAborted();
-  async function* batches(writer: Writer): AsyncGenerator<PlanBatch> {
-    const records =
-      replaces === 'nothing' ? withStrictConditions(read(false), writer) : read(false);
-    for await (const writes of records) {
-      const isForced = replaces === 'all';
-      yield {
-        writes: isForced ? writes.map((each) => ({ ...each, notAfter: undefined })) : writes,
-      };
+  const { read, overwrites, isSameCluster, signal } = options;
+  const planOf = (batches: (writer: Writer) => AsyncIterable<PlanBatch>): WritePlan => ({
+    write: (writer) => writer.keys(batches(writer), { newer: 'has changed, and stays as it is' }),
+  });
+  if (overwrites) return planOf(await overwriting(options));
+  if (isSameCluster) for await (const _writes of read(true)) signal?.throwIfAborted();
+  else await refuseContradictions(read(true), options);
+  return planOf(async function* (writer) {
+    const records = isSameCluster ? read(false) : withStrictConditions(read(false), writer);
+    for await (const writes of records) yield { writes };
+  });
+}
+
+/**
+ * Checks a file whose records replace every key as it is when the plan is first rehearsed. Of
+ * several records of one key only the last is written, so that a repeated import changes nothing.
+ */
+async function overwriting(
+  options: ImportOptions,
+): Promise<(writer: Writer) => AsyncGenerator<PlanBatch>> {
+  const { read, signal, maxRememberedKeys = MAX_REMEMBERED_KEYS } = options;
+  const lastRecords = new Map<string, number>();
+  let count = 0;
+  for await (const writes of read(true)) {
+    signal?.throwIfAborted();
+    for (const name of writes.map(({ key }) => digest(key))) {
+      count++;
+      if (lastRecords.size < maxRememberedKeys || lastRecords.has(name))
+        lastRecords.set(name, count);
     }
   }
-  return {
-    dropsLostLeases,
-    // An existing key is replaced only if a flag or the record's condition asks for it. That is
-    // consent enough to replace a key that a live lease holds.
-    takesLeased: true,
-    write: (writer) => writer.keys(batches(writer), { newer: 'has changed, and stays as it is' }),
+  let notAfter: number | undefined;
+  return async function* (writer) {
+    let at = 0;
+    const isLast = ({ key }: RecordWrite): boolean => ++at >= (lastRecords.get(digest(key)) ?? 0);
+    for await (const writes of read(false)) {
+      notAfter ??= writes[0] && (await writer.read(writes[0].key)).revision;
+      yield {
+        writes: writes.filter(isLast).map((each) => ({ ...each, notAfter, isExact: false })),
+      };
+    }
   };
+}
+
+function digest(bytes: Buffer): string {
+  return createHash('sha1').update(bytes).digest('binary');
 }
 
 /**
@@ -79,7 +99,7 @@ async function* withStrictConditions(
 ): AsyncGenerator<ConditionalWrite[]> {
   const withCondition = async (write: RecordWrite): Promise<ConditionalWrite> => {
     if (write.isCopy || write.notAfter === 0) return { ...write, notAfter: 0 };
-    const now = await writer.read(write.key);
+    const { keyValue: now } = await writer.read(write.key);
     if (now === undefined) return write.isExact ? write : { ...write, notAfter: 0 };
     const isMeant = now.modRevision === write.notAfter && (write.before?.equals(now.value) ?? true);
     return isMeant ? write : { ...write, notAfter: 0 };
@@ -98,7 +118,6 @@ async function* withStrictConditions(
  */
 async function refuseContradictions(batches: Batches, options: ImportOptions): Promise<void> {
   const { signal, maxRememberedKeys = MAX_REMEMBERED_KEYS } = options;
-  const digest = (bytes: Buffer): string => createHash('sha1').update(bytes).digest('binary');
   const values = new Map<string, string>();
   for await (const writes of batches) {
     signal?.throwIfAborted();

@@ -5,6 +5,7 @@ import { knownKey } from '../sources/gaps.js';
 import { type KeySource, keyAt } from '../sources/source.js';
 import { isSameContent, withoutChanges } from './merge-changes.js';
 import type { ChosenChanges, TouchedKey } from './touched-keys.js';
+import type { WritePolicy } from './write-policy.js';
 
 /*
  * Decides what a revert does with one key. The rule is that a key returns as it last was, without
@@ -21,11 +22,11 @@ const MAX_NAMED_FIELDS = 5;
  */
 const MAX_TRIED_BYTES = 64 * 1024;
 
-export interface JudgeOptions extends Pick<ChosenChanges, 'source' | 'onlyDeletions' | 'decoding'> {
+export interface JudgeOptions
+  extends Pick<ChosenChanges, 'source' | 'onlyDeletions' | 'decoding'>,
+    WritePolicy {
   /** The cluster that is changed. Except with `onlyDeletions`, it is also the source. */
   readonly into: KeySource;
-  /** Whether keys that have changed again are reset too. Default: false. */
-  readonly overwrites?: boolean | undefined;
   /**
    * Whether a key that has changed again keeps its later changes, field by field. With
    * `overwrites`, a field that both changes have set gets its earlier value.
@@ -36,8 +37,6 @@ export interface JudgeOptions extends Pick<ChosenChanges, 'source' | 'onlyDeleti
    * after it is always a conflict, because the user has not seen that change.
    */
   readonly agreedAt?: number | undefined;
-  /** What happens to a key whose lease is gone, as in a restore. Default: it is left out. */
-  readonly lostLeases?: 'skip' | 'drop' | 'grant' | undefined;
 }
 
 /** A key before its first chosen change, and now. A side is undefined if the key did not exist. */

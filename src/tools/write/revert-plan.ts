@@ -8,6 +8,7 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { decodeValue } from '../decoding/decode-value.js';
 import type { ApiServer } from '../kubernetes/objects/api-server.js';
 import { type DeletionOptions, refusedDeletions } from '../kubernetes/objects/deletion-check.js';
+import { HeldValues } from '../kubernetes/objects/held-values.js';
 import {
   type PlanOptions,
   planRestore,
@@ -52,14 +53,9 @@ const UNVALIDATED = 'no API server has validated the merged object; --kubeconfig
 
 export interface RevertOptions extends ChosenChanges, JudgeOptions {
   readonly apiServer?: ApiServer | undefined;
-  /**
-   * Whether keys are taken from live leases, as with `--take-leased`. A key that belongs to a
-   * lease, such as a lock, is otherwise left alone, unless `overwrites` is set. Default: false.
-   */
-  readonly takesLeased?: boolean | undefined;
   /** Whether deleted objects that the restored ones need are restored too. Default: false. */
   readonly addsDependencies?: boolean | undefined;
-  /** Whether the user has asked for the last change, and has named no revision. Default: false. */
+  /** Whether the user has asked for the last change or deletion, and named no revision or time. */
   readonly isLastChange?: boolean | undefined;
   readonly nowMillis: number;
 }
@@ -122,7 +118,8 @@ function unprovenChanges({ source, runs }: RevertOptions): Shortfall[] {
  */
 function gapShortfalls(options: RevertOptions, revisions: SourceRevisions): Shortfall[] {
   const { runs, onlyDeletions, isLastChange } = options;
-  if (!onlyDeletions && !isLastChange) return [];
+  // The last deletion is known to lie in the gap. `origin.ts` says how old the values are.
+  if (onlyDeletions ? isLastChange : !isLastChange) return [];
   const effect = onlyDeletions
     ? 'keys get their values from before it, and those that were created and deleted within it are not restored'
     : 'only the net difference across it is known, and not the last change';
@@ -229,7 +226,13 @@ class Comparison {
     if (past === undefined) return { steps: [], restore: undefined };
     const now = new Registry(into, past.prefix, decoding);
     const steps: RevertStep[] = [];
-    for await (const batch of this.steps('objects')) steps.push(...batch);
+    const [earlier, present] = [HeldValues.of(past.source), HeldValues.of(into)];
+    for await (const batch of this.steps('objects')) {
+      for (const step of batch) {
+        const wanted = step.wanted && earlier.hold(step.wanted);
+        steps.push({ ...step, wanted, current: step.current && present.hold(step.current) });
+      }
+    }
     const toDelete = new Map<RevertStep, StoredObject>();
     for (const step of steps.filter(({ kind, wanted }) => kind === 'write' && !wanted)) {
       const object = step.current && now.objectOf(step.current, 0);

@@ -5,7 +5,7 @@ import type { ConditionalWrite, WriteResult } from '../../client/bulk-write.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RestorePlan } from '../kubernetes/objects/object-restore-plan.js';
 import type { RestoreResult } from '../kubernetes/objects/object-writer.js';
-import { type Decisions, type Remedies, stopsPlan, withRemedy } from './write-shortfalls.js';
+import { type Remedies, stopsPlan, type WritePolicy, withRemedy } from './write-policy.js';
 
 /*
  * What can become of a key in a write, and the report in which `apply-plan.ts` collects that. The
@@ -30,7 +30,8 @@ export const REASONS = {
   'deleted-again': 'was written, but has been deleted again',
 };
 
-export type KeyResult = WriteResult | keyof typeof REASONS;
+/** `extra` is a key that only the cluster has. A restored state leaves it alone, which is no fault. */
+export type KeyResult = WriteResult | 'extra' | keyof typeof REASONS;
 export type Reasons = Readonly<Partial<Record<KeyResult, string>>>;
 
 /** The ways in which a source may lack keys, although what it has is not damaged. */
@@ -49,6 +50,8 @@ export interface PlannedWrite extends ConditionalWrite {
    * plan has made its own checks or the user has waived them.
    */
   readonly isChecked?: boolean | undefined;
+  /** Whether the key is deleted because a copy has taken its place, also in its lease. */
+  readonly isMove?: boolean | undefined;
   /** The key as wanted and as it is now, from which a dry run can show the changed fields. */
   readonly sides?: Readonly<Record<'wanted' | 'current', KeyValue | undefined>> | undefined;
 }
@@ -86,7 +89,7 @@ export class WriteReport {
   readonly notWritten: KeyOutcome[] = [];
   readonly objects: ObjectReport[] = [];
   writtenObjects = 0;
-  /** Undefined if the plan grants no leases. */
+  /** Undefined if none were asked for or granted. */
   grantedLeases: number | undefined;
   /** The shortfalls that are not the outcome of one key: those of the source, and of objects. */
   readonly found: Shortfall[] = [];
@@ -97,12 +100,12 @@ export class WriteReport {
   /** The command line that takes the writes back. */
   undo: string | undefined;
   readonly #counts = new Map<KeyResult, number>();
-  readonly #accepted: Decisions;
+  readonly #policy: WritePolicy;
   readonly #remedies: Remedies;
 
-  constructor(isDryRun: boolean, accepted: Decisions, remedies: Remedies) {
+  constructor(isDryRun: boolean, policy: WritePolicy, remedies: Remedies) {
     this.isDryRun = isDryRun;
-    this.#accepted = accepted;
+    this.#policy = policy;
     this.#remedies = remedies;
   }
 
@@ -118,12 +121,12 @@ export class WriteReport {
 
   /** What is left undone, without what the user has accepted. */
   get shortfalls(): Shortfall[] {
-    return writeShortfalls(this, this.#accepted, this.#remedies);
+    return writeShortfalls(this, this.#policy, this.#remedies);
   }
 
   /** For the report of a dry run: whether a real run would not begin. */
   get wouldStop(): boolean {
-    return this.shortfalls.some((each) => stopsPlan(each, this.#accepted));
+    return this.shortfalls.some((each) => stopsPlan(each, this.#policy));
   }
 
   /** @throws ShortfallError if there is a shortfall */
@@ -134,7 +137,7 @@ export class WriteReport {
 
   /** Turns the report of a dry run into that of a real run that has not begun. */
   stopped(): WriteReport {
-    const report = new WriteReport(false, this.#accepted, this.#remedies);
+    const report = new WriteReport(false, this.#policy, this.#remedies);
     report.isStopped = true;
     report.grantedLeases = this.grantedLeases && 0;
     report.found.push(...this.found);
@@ -165,10 +168,10 @@ export class WriteReport {
   }
 }
 
-/** Returns the shortfalls of a report that the user has not accepted. */
+/** Returns the shortfalls of a report that the user has not policy. */
 function writeShortfalls(
   report: WriteReport,
-  accepted: Decisions,
+  policy: WritePolicy,
   remedies: Remedies,
 ): Shortfall[] {
   const found: Shortfall[] = [];
@@ -179,12 +182,12 @@ function writeShortfalls(
     const example = first ? ` (${shownKey(first.key)}${count > 1 ? ', ...' : ''})` : '';
     found.push({ kind, text: `${what}: ${counted(count, 'key')}${example}`, hint });
   };
-  const remedy = accepted.overwrites
+  const remedy = policy.overwrites
     ? 'a client has changed them meanwhile; stop that, and repeat the command'
-    : remedies.keepsExisting;
-  if (!accepted.keepsExisting) add('conflict', CONFLICTS, 'in conflict', remedy);
-  if (!accepted.skipsLostLeases)
-    add('lost-lease', ['no-lease'], 'the lease is gone', remedies.skipsLostLeases);
+    : remedies.conflict;
+  if (!policy.keepsExisting) add('conflict', CONFLICTS, 'in conflict', remedy);
+  if (policy.lostLeases !== 'skip')
+    add('lost-lease', ['no-lease'], 'the lease is gone', remedies.lostLease);
   add(
     'not-written',
     ['too-large'],
@@ -206,9 +209,9 @@ function writeShortfalls(
   add('not-written', ['refused', 'object'], 'not written');
   for (const each of report.found) {
     if (each.kind === 'conflict') {
-      if (!accepted.keepsExisting) found.push(withRemedy(each, remedies.keepsExisting));
+      if (!policy.keepsExisting) found.push(withRemedy(each, remedies.conflict));
     } else if (!INCOMPLETE.includes(each.kind)) found.push(each);
-    else if (!accepted.allowsIncomplete) found.push(withRemedy(each, remedies.allowsIncomplete));
+    else if (!policy.allowsIncomplete) found.push(withRemedy(each, remedies.incomplete));
   }
   return found;
 }

@@ -9,7 +9,7 @@ import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { configFlag, encrypted, stored } from '../kubernetes/support.js';
 import { startMember, workplace } from '../past/support.js';
-import { output } from '../time/support.js';
+import { movableClock, ONLY_ORIGIN, output } from '../time/support.js';
 import { by, ON_TERMINAL, PERSON, startScene, upgraded } from './support.js';
 
 const adviceIn = (stderr: string): string =>
@@ -26,11 +26,11 @@ describe('a selection that has only a part of an action', () => {
     ]);
     expect(await scene.value('deployments/shop/web')).toContain('shop:1');
     expect(await scene.value('clusterroles/web')).toContain('delete');
-    expect(await run(adviceIn(stderr))).toMatchObject({ exitCode: 0, stderr: '' });
+    expect(await run(adviceIn(stderr))).toMatchObject({ exitCode: 0, stderr: ONLY_ORIGIN });
     expect(await scene.value('clusterroles/web')).not.toContain('delete');
-    expect((await run(`revert --name=web --kind=deploy --rev=${first + 1} --dry-run`)).stderr).toBe(
-      '',
-    );
+    expect(
+      (await run(`revert --name=web --kind=deploy --rev=${first + 1} --dry-run`)).stderr,
+    ).toEqual(ONLY_ORIGIN);
   });
 
   it.each([
@@ -89,6 +89,8 @@ describe('a selection that has only a part of an action', () => {
     async (line) => {
       const { scene, pause, run } = await startScene();
       const keys = Array.from({ length: 10 }, (_, index) => `/app/${index}`);
+      // The deletion of a key that was only created could be the work of an earlier revert.
+      await scene.client.put('/app/3', 'first');
       for (const key of keys) await scene.client.put(key, 'value');
       const revision = await scene.revision();
       pause();
@@ -186,6 +188,7 @@ it.each([
 ])(
   "undelete finds in a follower's store the deletion of %s, and only once",
   async (_, deleted, keys) => {
+    const pass = movableClock();
     const [{ run }, member, store] = [
       await workplace(),
       await startMember(),
@@ -193,7 +196,9 @@ it.each([
     ];
     for (const key of ['/app/old', ...keys]) await member.client.put(key, 'value');
     await member.follow(store, async (stored) => {
-      await member.client.delete('/app/old');
+      await stored((await member.client.kv.deleteRange({ key: '/app/old' })).header?.revision ?? 0);
+      await pass(60_000);
+      await member.client.put('/app/b', 'later');
       await member.client.kv.deleteRange({ key: deleted, rangeEnd: `${deleted}~` });
       const last = await member.put('/other', '');
       await stored(last);

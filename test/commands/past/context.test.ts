@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import Get from '../../../src/commands/get.js';
 import { history, openSource } from '../../../src/tools.js';
 import { runCommand } from '../../support/run-command.js';
-import { output } from '../time/support.js';
+import { ONLY_ORIGIN, output } from '../time/support.js';
 import { restoreAs, startMember, workplace } from './support.js';
 
 /** A cluster whose context names a directory of backups. */
@@ -36,14 +36,11 @@ describe('the backups of a context', () => {
     await cluster.put('/k', 'six');
     expect(await run('get /k --rev=2')).toEqual({ stdout: '/k\ntwo\n', stderr: '', exitCode: 0 });
     await rename(backups, `${backups}.away`);
-    for (const line of [
-      'get /k',
-      'get /k --rev=5',
-      'ls /',
-      'history /k --start-rev=6',
-      'revert --rev=6 --dry-run',
-    ])
+    for (const line of ['get /k', 'get /k --rev=5', 'ls /', 'history /k --start-rev=6'])
       expect(await run(line), line).toMatchObject({ stderr: '', exitCode: 0 });
+    // The search for an earlier run may look at the backups, but does not depend on them.
+    for (const line of ['revert --rev=6 --dry-run', 'revert /k --dry-run'])
+      expect(await run(line), line).toMatchObject({ stderr: ONLY_ORIGIN, exitCode: 0 });
     expect(await run('history /k --summary')).toMatchObject({
       stdout: expect.stringContaining('those before revision 5 are compacted'),
       stderr: expect.stringContaining(`${backups} is left out`),

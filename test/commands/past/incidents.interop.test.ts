@@ -148,7 +148,13 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
       if (place === 'a backup') await cluster.backUp(backups);
       await cluster.compact();
       const from = place === 'the log' ? ` --from=${etcd.dataDir}` : '';
-      await output(bare(`undelete -n shop --context=prod --settle=0s${from}`));
+      const line = `undelete -n shop --context=prod --settle=0s${from}`;
+      if (place === 'a gap') await output(bare(line), 7);
+      const { exitCode, stdout, stderr } = await bare(place === 'a gap' ? `${line} --yes` : line);
+      const origin = place === 'the log' ? `the WAL of ${etcd.dataDir}` : `the backup ${backups}`;
+      expect([exitCode, stderr]).toEqual([0, expect.stringContaining(origin)]);
+      expect(stderr.includes('may be outdated')).toBe(place === 'a gap');
+      expect(stdout).not.toContain(etcd.endpoint);
       expect(await value(PRICES)).toContain('good');
       expect(await value('/registry/namespaces/shop')).not.toContain('deletionTimestamp');
     },

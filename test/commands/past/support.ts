@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
+import BackupRestore from '../../../src/commands/backup/restore.js';
 import ContextSet from '../../../src/commands/context/set.js';
 import Cp from '../../../src/commands/cp.js';
 import Diff from '../../../src/commands/diff.js';
@@ -12,7 +13,7 @@ import Revert from '../../../src/commands/revert.js';
 import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
 import Undelete from '../../../src/commands/undelete.js';
 import { PATIENT_FLAGS } from '../../support/patience.js';
-import { type CommandResult, runCommand } from '../../support/run-command.js';
+import { type CommandOptions, type CommandResult, runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { type BackedUp, startBackedUp } from '../sources/support.js';
 import { output } from '../time/support.js';
@@ -26,23 +27,27 @@ const COMMANDS = {
   history: History,
   holders: Holders,
   ls: Ls,
+  restore: BackupRestore,
   revert: Revert,
   undelete: Undelete,
 };
 
-export type Run = (line: string) => Promise<CommandResult>;
+export type Run = (line: string, streams?: CommandOptions) => Promise<CommandResult>;
 
 /** Returns a directory, and a function that runs a line without quotes with the contexts there. */
 export async function workplace(): Promise<{ home: string; run: Run }> {
   const home = await tempDir();
-  const run: Run = (line) => {
+  const run: Run = (line, streams) => {
     const [name, ...argv] = line
       .replace(/^etcdkit /, '')
       .replace(/^context set/, 'context')
       .split(' ');
     const limit = name === 'context' ? [] : PATIENT_FLAGS;
     const options = { program: 'etcdkit', environment: { XDG_CONFIG_HOME: home } } as const;
-    return runCommand(COMMANDS[name as keyof typeof COMMANDS], [...limit, ...argv], options);
+    return runCommand(COMMANDS[name as keyof typeof COMMANDS], [...limit, ...argv], {
+      ...options,
+      ...streams,
+    });
   };
   return { home, run };
 }

@@ -31,6 +31,9 @@ export function commandsFor(endpoint: string) {
   };
 }
 
+/** Matches the stderr of a command that has only said where the keys of its plan come from. */
+export const ONLY_ORIGIN = expect.stringMatching(/^From .*\n$/);
+
 export async function output(running: Promise<CommandResult>, exitCode = 0): Promise<string> {
   const result = await running;
   expect(result.exitCode, result.stdout + result.stderr).toBe(exitCode);

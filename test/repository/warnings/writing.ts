@@ -43,7 +43,7 @@ export const WRITE_WARNINGS: Record<string, string[]> = {
     'other fields of several records are not imported: each key is written with its whole value',
     "Consul's flags are not imported: etcd has none, and each key is written with its whole value",
   ],
-  'tools/write/undelete-choice.ts': [
+  'tools/write/recovery/undelete-choice.ts': [
     'the named revision has itself deleted keys: its state has other keys to restore, and all of them come back',
   ],
 };

@@ -5,12 +5,14 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { prefixRange } from '../../../src/index.js';
 import { ALL_OBJECTS } from '../../../src/tools/decoding/object-selector.js';
+import { deletedObjects } from '../../../src/tools/kubernetes/objects/last-deletions.js';
 import { planRestore } from '../../../src/tools/kubernetes/objects/object-restore-plan.js';
 import { ObjectWriter } from '../../../src/tools/kubernetes/objects/object-writer.js';
 import { selectedPastObjects } from '../../../src/tools/kubernetes/objects/past-objects.js';
 import { Registry } from '../../../src/tools/kubernetes/objects/registry.js';
 import { RegistryWrites } from '../../../src/tools/kubernetes/objects/registry-writes.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
+import { planRevert } from '../../../src/tools/write/revert-plan.js';
 import { jsonObject } from '../../support/kubernetes-objects.js';
 import { server } from '../cluster/mirror/scene.js';
 
@@ -96,6 +98,26 @@ it('a plan keeps in memory neither the past values nor the present ones', async 
     return planned;
   });
   expect.soft(ofSelection).toBeLessThan(MAX_RETAINED_BYTES);
+});
+
+it('a revert, and a search for deletions, keep no values in memory either', async () => {
+  const { client, source, revision, current, putAll } = await deletedMaps(LARGE_BYTES);
+  const ofSearch = await retainedBytes(async () => {
+    const deleted = await deletedObjects(new Registry(source, '/registry/', {}), ALL_OBJECTS);
+    expect(deleted.length).toBe(NAMES.length);
+    return deleted;
+  });
+  expect.soft(ofSearch).toBeLessThan(MAX_RETAINED_BYTES);
+  await putAll('b');
+  const runs = [{ first: revision + 1, last: await current() }];
+  const ofRevert = await retainedBytes(async () => {
+    const into = new ClusterSource({ client, name: 'test' });
+    const chosen = { source: into, range: prefixRange('/registry/'), runs, decoding: {} };
+    const planned = await planRevert({ ...chosen, into, nowMillis: 0 });
+    expect(planned.objects.restore?.overwrites.size).toBe(NAMES.length);
+    return planned;
+  });
+  expect.soft(ofRevert).toBeLessThan(MAX_RETAINED_BYTES);
 });
 
 it('a large plan is written whole, although the source is compacted and the disk is full', async () => {

@@ -12,7 +12,8 @@ import { prefixRange } from '../../../src/tools/sources/source.js';
 import { sourceDifferences } from '../../../src/tools/sources/source-diff.js';
 import { applyPlan } from '../../../src/tools/write/apply-plan.js';
 import { decodeRecord } from '../../../src/tools/write/import/json-records.js';
-import { KeyPlan } from '../../../src/tools/write/key-restore-plan.js';
+import { planState } from '../../../src/tools/write/state-plan.js';
+import { policyOf } from '../../../src/tools/write/write-policy.js';
 import { SEED, scaled } from '../../support/scale.js';
 import { anyHistory, World } from './world.js';
 
@@ -152,10 +153,12 @@ it('undelete restores deleted keys and optionally reverts changed keys, but skip
           }
         }
         const range = prefixRange(Buffer.from(prefix, 'latin1'));
-        const replaces = overwrites ? 'all' : 'nothing';
-        const plan = new KeyPlan({ from: past, into: source, range, replaces }, now.revision);
+        const plan = await planState({ from: past, into: source, range });
         const grant = () => Promise.reject(new Error('no lease is granted'));
-        await applyPlan(plan, { client: { kv: world.kv, lease: { ...world.lease, grant } } });
+        await applyPlan(plan, {
+          client: { kv: world.kv, lease: { ...world.lease, grant } },
+          ...policyOf({ overwrite: overwrites }),
+        });
         expect(contentsOf(await world.live())).toEqual(expected);
         await source.close();
         await world.close();

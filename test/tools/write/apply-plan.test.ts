@@ -3,16 +3,17 @@ import Import from '../../../src/commands/import.js';
 import Undelete from '../../../src/commands/undelete.js';
 import { prefixRange } from '../../../src/index.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
+import type { KeySource } from '../../../src/tools/sources/source.js';
 import {
   type ApplyOptions,
   applyPlan,
   type WritePlan,
   type Writer,
 } from '../../../src/tools/write/apply-plan.js';
-import { planKeyRestore } from '../../../src/tools/write/key-restore-plan.js';
+import { planState } from '../../../src/tools/write/state-plan.js';
 import { Undo } from '../../../src/tools/write/undo.js';
+import { FLAG_REMEDIES } from '../../../src/tools/write/write-policy.js';
 import { MAX_NAMED_KEYS, WriteReport } from '../../../src/tools/write/write-report.js';
-import { FLAG_REMEDIES } from '../../../src/tools/write/write-shortfalls.js';
 import { PATIENT_COMMAND } from '../../support/patience.js';
 import { runCommand } from '../../support/run-command.js';
 import { server } from '../cluster/mirror/scene.js';
@@ -26,8 +27,9 @@ async function scene() {
   const into = new ClusterSource({ client, name: '' });
   const from = { source: into, revision: await etcd.revision() };
   await client.kv.deleteRange(range);
-  const plan = await planKeyRestore({ from, into, range, replaces: 'all' });
-  const apply = (options: Partial<ApplyOptions>) => applyPlan(plan, { client, ...options });
+  const plan = await planState({ from, into, range });
+  const apply = (options: Partial<ApplyOptions>) =>
+    applyPlan(plan, { client, overwrites: true, ...options });
   return { ...etcd, apply };
 }
 
@@ -61,8 +63,10 @@ it('lists the plan in a dry run', async () => {
   await change('a/1=1', 'a/2=other', 'a/4=4');
   const argv = [`--endpoints=${endpoint}`, 'a/', '--rev=5', '--dry-run', '--overwrite'];
   expect(await runCommand(Undelete, argv)).toEqual({
-    stdout: '2 keys would be restored\n',
-    stderr: '~ "a/2" would be replaced\n+ "a/3" would be created\n',
+    stdout: '2 keys would be restored\nalready as wanted: 2 keys\n',
+    stderr: expect.stringMatching(
+      /^From the history .*\n~ "a.2" would be replaced\n\+ "a.3" would be created\n$/,
+    ),
     exitCode: 0,
   });
 });
@@ -91,17 +95,17 @@ it('imports all keys that fit a smaller request limit, and names the flag for th
   expect(await client.list('n/')).toHaveLength(61);
 });
 
-it('by default neither replaces nor deletes a key, nor takes one from its lease', async () => {
+it('by default neither replaces nor deletes a key', async () => {
   const { client, change, contents } = await server();
   await change('a/1=old', 'a/1=new', 'a/2=new');
   const into = new ClusterSource({ client, name: '' });
-  const plan = await planKeyRestore({
+  const plan = await planState({
     from: { source: into, revision: 2 },
     into,
     range: prefixRange('a/'),
   });
   expect((await applyPlan(plan, { client })).notWritten).toMatchObject([{ result: 'kept' }]);
-  expect([await contents(), plan.takesLeased]).toEqual([['a/1=new', 'a/2=new'], false]);
+  expect(await contents()).toEqual(['a/1=new', 'a/2=new']);
 });
 
 it('reports its progress, and sends few requests', async () => {
@@ -113,6 +117,11 @@ it('reports its progress, and sends few requests', async () => {
   expect(txn).toHaveBeenCalledTimes(4);
 });
 
+/** A source that has leases of this TTL. */
+const sourceWith = (leaseSeconds: KeySource['leaseSeconds']) =>
+  ({ leaseSeconds, shortfalls: () => [], checked: async () => {} }) as unknown as KeySource;
+
+const GRANT = { lostLeases: 'grant' } as const;
 const LEASED: WritePlan = {
   write: (writer) =>
     writer.keys([
@@ -122,15 +131,18 @@ const LEASED: WritePlan = {
         ],
       },
     ]),
-  leaseSeconds: async () => 600,
+  source: sourceWith(async () => 600),
 };
 
 it('uses a lease that was granted meanwhile, and grants none that the source lacks', async () => {
   const { client, contents } = await server();
-  const unknown = await applyPlan({ ...LEASED, leaseSeconds: async () => undefined }, { client });
+  const unknown = await applyPlan(
+    { ...LEASED, source: sourceWith(async () => undefined) },
+    { client, ...GRANT },
+  );
   expect(unknown).toMatchObject({ grantedLeases: 0, notWritten: [{ result: 'no-lease' }] });
   const leaseSeconds = async (ID: bigint) => (await client.lease.grant({ ID, TTL: 600 })) && 600;
-  await applyPlan({ ...LEASED, leaseSeconds }, { client });
+  await applyPlan({ ...LEASED, source: sourceWith(leaseSeconds) }, { client, ...GRANT });
   expect(await contents()).toEqual(['a/1=1@7']);
 });
 
@@ -140,13 +152,13 @@ it('takes no error for an answer, and writes nothing from an unsound source', as
   const damage = { kind: 'damaged-file', text: 'it is damaged' } as const;
   const report = await applyPlan(
     { ...LEASED, shortfalls: [damage] },
-    { client, allowsIncomplete: true },
+    { client, allowsIncomplete: true, ...GRANT },
   );
   expect(report).toMatchObject({ isStopped: true, written: 0, shortfalls: [damage] });
   vi.spyOn(client.kv, 'txn').mockRejectedValueOnce(error);
-  await expect(applyPlan(LEASED, { client })).rejects.toBe(error);
+  await expect(applyPlan(LEASED, { client, ...GRANT })).rejects.toBe(error);
   vi.spyOn(client.lease, 'grant').mockRejectedValueOnce(error);
-  await expect(applyPlan(LEASED, { client })).rejects.toBe(error);
+  await expect(applyPlan(LEASED, { client, ...GRANT })).rejects.toBe(error);
   expect(await contents()).toEqual([]);
 });
 
@@ -158,7 +170,12 @@ it('gives each call its options, and tells of no empty batch', async () => {
     vi.fn(),
   ];
   const { signal } = new AbortController();
-  const report = await applyPlan(LEASED, { client, onOutcomes, callOptions: () => ({ signal }) });
+  const report = await applyPlan(LEASED, {
+    client,
+    ...GRANT,
+    onOutcomes,
+    callOptions: () => ({ signal }),
+  });
   for (const [, options] of [...txn.mock.calls, ...grant.mock.calls])
     expect(options?.signal).toBe(signal);
   expect(onOutcomes.mock.calls).toEqual([

@@ -340,7 +340,8 @@ describe('import', () => {
 });
 
 it.each([
-  ['a/k=1 a/k=2', 'a/k=1', '', 'a/k=2', 0],
+  ['a/k=1 a/k=2', 'a/k=1', '', 'a/k=1', 7],
+  ['a/k=1 a/k=2', 'a/k=1', ' --overwrite', 'a/k=2', 0],
   ['a/k=1 a/k=2', 'a/k=x', '', 'a/k=x', 7],
   ['a/k=1 b=1 a/k=2', 'b=1 a/k=1', '', 'a/k=1', 7],
   ['a/k=1@7 a/k=2@8', 'a/k=1@7', '', 'a/k=1@7', 7],
@@ -364,7 +365,7 @@ it.each([
   expect((await to.client.lease.list()).leases).toHaveLength(2);
   const done = await to.json(line);
   expect([done.exitCode, await to.contents()]).toEqual([exitCode, words(after)]);
-  expect(done.result.granted_leases).toBe(flag === ' --with-leases' ? 1 : undefined);
+  expect(done.granted_leases).toBe(flag === ' --with-leases' ? 1 : undefined);
 });
 
 it('an undo joins revisions, and has a command for each permitted prefix that was written', async () => {

@@ -5,8 +5,10 @@ import { prefixRange } from '../../../src/index.js';
 import { Registry } from '../../../src/tools/kubernetes/objects/registry.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import type { KeySource } from '../../../src/tools/sources/source.js';
-import { planKeyRestore } from '../../../src/tools/write/key-restore-plan.js';
+import { applyPlan } from '../../../src/tools/write/apply-plan.js';
 import { planRevert } from '../../../src/tools/write/revert-plan.js';
+import { planState } from '../../../src/tools/write/state-plan.js';
+import type { KeyOutcome } from '../../../src/tools/write/write-report.js';
 import { jsonObject } from '../../support/kubernetes-objects.js';
 import { server } from '../cluster/mirror/scene.js';
 
@@ -69,34 +71,16 @@ it('a revert looks up keys of different revisions together', async () => {
   expect(asked.batches).toBeLessThan(10);
 });
 
-it('a restore looks up together which versions its source has had', async () => {
-  const [one, other] = [await scene(), await scene()];
-  await one.putAll(KEYS, 'old');
-  await one.putAll(KEYS, 'new');
-  await other.putAll(KEYS, 'old');
-  await other.putAll(['a/110', 'a/150'], 'own');
-  await other.putAll(['a/120'], 'later');
-  const { source, asked } = counting(one.open());
-  const from = { source, revision: await one.etcd.revision() };
-  const keys = await all((await planKeyRestore({ from, into: other.open(), range })).keys());
-  const conflicts = keys.filter(({ kind }) => kind !== 'changed');
-  expect(conflicts.map(({ key, kind }) => `${key} ${kind}`)).toEqual([
-    'a/110 conflict',
-    'a/120 conflict',
-    'a/150 conflict',
-  ]);
-  expect(asked.alone).toBe(0);
-  expect(asked.batches).toBeLessThan(10);
-});
-
 it('a restore does not make the cluster count the rest of a large range for each page', async () => {
   const { etcd, open, putAll } = await scene();
   const keys = Array.from({ length: 20_000 }, (_, at) => `a/${(at * 7919) % 20_000}`);
   await putAll(keys, 'v');
   const from = { source: open(), revision: await etcd.revision() };
-  const plan = await planKeyRestore({ from, into: open(), range });
+  const plan = await planState({ from, into: open(), range });
   const reads = vi.spyOn(KvClient.prototype, 'range');
-  const planned = await all(plan.keys());
+  const planned: KeyOutcome[] = [];
+  const onOutcomes = (outcomes: readonly KeyOutcome[]) => void planned.push(...outcomes);
+  await applyPlan(plan, { client: etcd.client, isDryRun: true, onOutcomes });
   const responses = await Promise.all(reads.mock.results.map(({ value }) => value));
   reads.mockRestore();
   expect(planned.map(({ key }) => `${key}`)).toEqual(keys.toSorted());

@@ -6,14 +6,11 @@ import { applyPlan, type WritePlan, type Writer } from '../../../src/tools/write
 import { revertWrites } from '../../../src/tools/write/apply-revert.js';
 import { type CopyOptions, planCopy } from '../../../src/tools/write/copy-keys.js';
 import { planImport } from '../../../src/tools/write/import-plan.js';
-import {
-  type KeyRestoreOptions,
-  planKeyRestore,
-} from '../../../src/tools/write/key-restore-plan.js';
-import { lastChange } from '../../../src/tools/write/last-change.js';
+import { lastChange } from '../../../src/tools/write/recovery/last-change.js';
 import { planRevert, type RevertOptions } from '../../../src/tools/write/revert-plan.js';
+import { planState, type StateOptions } from '../../../src/tools/write/state-plan.js';
+import { FLAG_REMEDIES, type WritePolicy } from '../../../src/tools/write/write-policy.js';
 import { WriteReport } from '../../../src/tools/write/write-report.js';
-import { type Acceptance, FLAG_REMEDIES } from '../../../src/tools/write/write-shortfalls.js';
 import { startSite } from './site.js';
 
 const range = prefixRange('a/');
@@ -32,14 +29,12 @@ async function scene() {
         from: range.key,
         to: range.key,
         isPrefix: true,
-        lostLeases: 'skip',
-        overwrites: false,
         allowsObjects: false,
         deletesOriginals: false,
         ...options,
       }),
-    restore: async (options: Partial<KeyRestoreOptions> = {}) =>
-      planKeyRestore({ from: { source, revision: await one.revision() }, into, range, ...options }),
+    restore: async (options: Partial<StateOptions> = {}) =>
+      planState({ from: { source, revision: await one.revision() }, into, range, ...options }),
     async revert(options: Partial<RevertOptions> = {}) {
       await one.client.kv.deleteRange(range);
       const last = await one.revision();
@@ -57,8 +52,8 @@ async function scene() {
     Promise.all(
       Array.from({ length: count }, (_, at) => one.client.put(`a/${1000 + at}`, 'v'.repeat(bytes))),
     );
-  const apply = async (plan: Promise<WritePlan>, accepted: Acceptance = {}) =>
-    applyPlan(await plan, { client: other.client, ...accepted });
+  const apply = async (plan: Promise<WritePlan>, accepted: WritePolicy = {}) =>
+    applyPlan(await plan, { client: other.client, cluster: into, ...accepted });
   return { one, other, source, into, plans, fill, apply };
 }
 
@@ -66,7 +61,9 @@ async function batchSizes(plan: WritePlan): Promise<number[]> {
   const sizes: number[] = [];
   const writer: Partial<Writer> = {
     report: new WriteReport(true, {}, FLAG_REMEDIES),
+    policy: {},
     record: async () => {},
+    read: async () => ({ keyValue: undefined, revision: 1 }),
     async keys(batches) {
       for await (const { writes, leftOut = [] } of batches)
         sizes.push(writes.length + leftOut.length);
@@ -78,16 +75,21 @@ async function batchSizes(plan: WritePlan): Promise<number[]> {
 
 describe.each(['copy', 'restore', 'revert'] as const)('a plan to %s', (name) => {
   it.each([
+    ['stop', []],
     ['skip', []],
+    [undefined, ['a/k=1@9']],
     ['drop', ['a/k=1']],
     ['grant', ['a/k=1@9']],
-  ] as const)('can %s a lost lease', async (lostLeases, after) => {
-    const { one, other, plans, apply } = await scene();
-    await one.client.lease.grant({ ID: 9n, TTL: 3600 });
-    await one.change('a/k=1@9');
-    await apply(plans[name]({ lostLeases }));
-    expect(await other.contents()).toEqual(after);
-  });
+  ] as const)(
+    'has the policy %s for a lease that another cluster lacks',
+    async (lostLeases, after) => {
+      const { one, other, plans, apply } = await scene();
+      await one.client.lease.grant({ ID: 9n, TTL: 3600 });
+      await one.change('a/k=1@9');
+      await apply(plans[name](), { lostLeases });
+      expect(await other.contents()).toEqual(after);
+    },
+  );
 
   it('writes nothing if its source lacks keys, unless that is accepted', async () => {
     const { one, source, plans, apply } = await scene();
@@ -133,51 +135,38 @@ it('plans hold a limited number of bytes at a time', async () => {
 });
 
 it('a restore asks once for each lease, and reads one key to learn the revision', async () => {
-  const { one, other, into, plans } = await scene();
+  const { one, other, into, plans, apply } = await scene();
   await one.change('a/1=1@7', 'a/2=2@7');
   await other.change('a/1=1', 'a/2=2');
-  const [leaseSeconds, page] = [vi.spyOn(into, 'leaseSeconds'), vi.spyOn(into, 'page')];
-  expect(await batchSizes(await plans.restore({ lostLeases: 'drop' }))).toEqual([2]);
-  expect(leaseSeconds).toHaveBeenCalledOnce();
+  const [asked, page] = [vi.spyOn(other.client.lease, 'timeToLive'), vi.spyOn(into, 'page')];
+  expect((await apply(plans.restore(), { lostLeases: 'drop' })).count('kept')).toBe(2);
+  expect(asked).toHaveBeenCalledOnce();
   expect(page.mock.calls[0]).toMatchObject([{ limit: 1, keysOnly: true }]);
 });
 
-it.each([
-  [undefined, 'a/k=1'],
-  ['older', 'a/k=2'],
-] as const)('a restore that replaces %s leaves an older version as %s', async (replaces, after) => {
-  const { one, other, plans, apply } = await scene();
-  await one.change('a/k=1', 'b=1');
-  await one.compact();
-  await one.change('a/k=2', 'a/l=1');
-  await other.change('a/k=1', 'a/l=other');
-  await apply(plans.restore({ replaces }), { keepsExisting: true });
-  expect(await other.contents()).toEqual([after, 'a/l=other']);
-});
+it.each(['copy', 'restore'] as const)(
+  'a plan to %s takes an older version for a conflict',
+  async (name) => {
+    const { one, other, plans, apply } = await scene();
+    await one.change('a/k=1', 'a/k=2', 'a/l=1');
+    await other.change('a/k=1');
+    expect((await apply(plans[name]())).isStopped).toBe(true);
+    await apply(plans[name](), { keepsExisting: true });
+    expect(await other.contents()).toEqual(['a/k=1', 'a/l=1']);
+  },
+);
 
 describe('a copy', () => {
-  it.each([
-    [5, /at a\/0, a\/1, a\/2, a\/3, a\/4$/],
-    [7, /a\/3, a\/4 and 2 more$/],
-  ])('names the first of %i conflicts', async (length, message) => {
-    const { one, other, plans } = await scene();
-    await one.change(...Array.from({ length }, (_, at) => `a/${at}=1`));
-    await other.change(...Array.from({ length }, (_, at) => `a/${at}=2`));
-    await expect(plans.copy()).rejects.toMatchObject({
-      message: expect.stringMatching(message),
-      hint: expect.stringContaining('--overwrite'),
-    });
-  });
-
   it.each([
     ['a/k=1', 'skip'],
     ['a/k=2', 'drop'],
     ['a/k=1@8', 'drop'],
   ] as const)('does not take %s for its own work with "%s"', async (present, lostLeases) => {
-    const { one, other, plans } = await scene();
+    const { one, other, plans, apply } = await scene();
     await one.change('a/k=1@7');
     await other.change(present);
-    await expect(plans.copy({ lostLeases })).rejects.toThrow('already another');
+    const report = await apply(plans.copy(), { lostLeases });
+    expect(report).toMatchObject({ isStopped: true, notWritten: [{ result: 'kept' }] });
   });
 
   it('finds one cluster by a lease, but grants none in a dry run, and takes no error for an answer', async () => {
@@ -187,10 +176,8 @@ describe('a copy', () => {
     });
     await one.change('a/k=1');
     const [grant, origin] = [vi.spyOn(other.client.lease, 'grant'), { client: other.client }];
-    await plans.copy({ origin, isDryRun: true });
-    await expect(plans.copy({ origin, isDryRun: true, sharesEndpoint: true })).rejects.toThrow(
-      'overlap',
-    );
+    await plans.copy({ origin: { client: one.client }, isDryRun: true });
+    await expect(plans.copy({ origin, isDryRun: true })).rejects.toThrow('overlap');
     expect(grant).not.toHaveBeenCalled();
     await expect(plans.copy({ origin })).rejects.toThrow('overlap');
     await plans.copy({ origin: { client: one.client } });
@@ -201,11 +188,11 @@ describe('a copy', () => {
 });
 
 it.each([
-  ['nothing', [32, 32]],
-  ['all', [64]],
+  [false, [32, 32]],
+  [true, [64]],
 ] as const)(
-  'an import that replaces %s checks its file first, and then writes %j',
-  async (replaces, sizes) => {
+  'an import with overwrites %s checks its file first, and then writes %j',
+  async (overwrites, sizes) => {
     const records = Array.from({ length: 64 }, (_, at) => ({
       key: Buffer.of(at),
       content: undefined,
@@ -215,9 +202,7 @@ it.each([
     const read = vi.fn(async function* (_isCheck: boolean) {
       yield records;
     });
-    expect(await batchSizes(await planImport({ read, replaces, dropsLostLeases: false }))).toEqual(
-      sizes,
-    );
+    expect(await batchSizes(await planImport({ read, overwrites }))).toEqual(sizes);
     expect(read.mock.calls).toEqual([[true], [false]]);
   },
 );
@@ -252,8 +237,7 @@ it('an import remembers only so many keys to find one with two values', async ()
       isCopy: false,
     }));
   }
-  const plan = (maxRememberedKeys: number) =>
-    planImport({ read, replaces: 'nothing', dropsLostLeases: false, maxRememberedKeys });
+  const plan = (maxRememberedKeys: number) => planImport({ read, maxRememberedKeys });
   await expect(plan(2)).rejects.toThrow('k occurs with different values');
   expect(await batchSizes(await plan(1))).toEqual([3]);
 });

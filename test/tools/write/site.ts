@@ -14,6 +14,7 @@ import Revert from '../../../src/commands/revert.js';
 import SnapshotSave from '../../../src/commands/snapshot/save.js';
 import Undelete from '../../../src/commands/undelete.js';
 import type { TxnRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { suitsDryRun } from '../../../src/protocol/proto/read-requests.js';
 import { CHEAP_HASHES } from '../../support/patience.js';
 import { type CommandOptions, type CommandResult, runCommand } from '../../support/run-command.js';
 import { server } from '../cluster/mirror/scene.js';
@@ -117,4 +118,28 @@ export function interfere(
     return txn.call(this, request, options);
   });
   onTestFinished(() => spy.mockRestore());
+}
+
+/**
+ * Runs a command whose connection is lost after some writing transactions.
+ * @param losesReply whether the server still applies the next one
+ */
+export async function cutOff<T>(run: () => Promise<T>, writes: number, losesReply = false) {
+  const { txn } = KvClient.prototype;
+  let left = writes;
+  const spy = vi.spyOn(KvClient.prototype, 'txn');
+  spy.mockImplementation(async function (this: KvClient, request, options) {
+    if (suitsDryRun(request)) return txn.call(this, request, options);
+    const response = left > 0 || losesReply ? await txn.call(this, request, options) : undefined;
+    if (left-- > 0 && response) return response;
+    throw new Error('the link is cut');
+  });
+  return run().finally(() => spy.mockRestore());
+}
+
+/** Returns the command line that a refusal prints for the purpose that begins with a word. */
+export function lineFor(purpose: string, refusal: string): string {
+  const line = new RegExp(`^To ${purpose}.*:\\n +(.*)$`, 'm').exec(refusal)?.[1];
+  expect(line, refusal).toBeDefined();
+  return line ?? '';
 }

@@ -235,9 +235,7 @@ export class Session {
     if (place === '') return this;
     const name = contextNameIn(place);
     if (name !== undefined) return this.#ofContext(name);
-    // The flag `--into` of `backup restore` always names a cluster, and accepts whatever
-    // `--endpoints` does, such as a host without a port. Other flags need HOST:PORT or a URL.
-    if (flag !== '--into' && !namesCluster(place)) {
+    if (!namesCluster(place)) {
       throw badArguments(`${flag} needs an endpoint (HOST:PORT) or context:NAME, not ${place}`);
     }
     return this.atEndpoints(place.split(','));

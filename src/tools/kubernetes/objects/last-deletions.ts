@@ -66,7 +66,7 @@ export async function deletedObjects(
   const range = prefixRange(past.keyOf(''));
   const ending: StoredObject[] = [];
   for await (const object of past.select(selection, current))
-    if (object.isTerminating) ending.push(object);
+    if (object.isTerminating) ending.push(past.hold(object));
   const hasContent = ({ keyValue }: StoredObject) => matchesContent(selection, keyValue, options);
   for await (const span of newestFirst(source)) {
     const deleted = await lastVersions(past, range, (key) => selector.matches(key), span);
@@ -129,7 +129,7 @@ export async function lastVersions(
     const object = await past.get(path, revision).catch((error: unknown) => {
       if (!isEtcdError(error, 'Compacted')) throw error;
     });
-    if (object !== undefined) objects.push(object);
+    if (object !== undefined) objects.push(past.hold(object));
   }
   return objects;
 }

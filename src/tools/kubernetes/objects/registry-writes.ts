@@ -29,6 +29,8 @@ export interface RegistryWritesSettings {
    * Whether objects with an etcd lease, such as Events, count as plain keys, and so are not taken.
    */
   readonly keepsLeased: boolean;
+  /** Whether the caller leaves the objects out, so that they need not be collected. */
+  readonly isDiscarded?: boolean;
 }
 
 /**
@@ -65,7 +67,7 @@ export class RegistryWrites {
         others.push(write);
       }
     }
-    for (const [registry, some] of paths) {
+    for (const [registry, some] of this.#settings.isDiscarded ? [] : paths) {
       const objects = await registry.getAll(some, this.#settings.past.revision);
       for (const object of objects.values()) this.taken.get(registry)?.add(object);
     }

@@ -4,6 +4,7 @@ import type { DecodeOptions } from '../../decoding/decode-value.js';
 import type { Selection } from '../../decoding/object-selector.js';
 import { requireKnownKinds } from '../../decoding/selection-matches.js';
 import { isJoined } from '../../sources/abilities.js';
+import { requireSound } from '../../sources/completeness.js';
 import { NoChangeError } from '../../sources/gaps.js';
 import { selectKeys } from '../../sources/selected-objects.js';
 import type { KeySource, SourceRange } from '../../sources/source.js';
@@ -40,19 +41,15 @@ export interface ObjectRestoreOptions
   readonly cluster: KeySource;
 }
 
-export interface SelectedRestore {
+interface SelectedRestore {
   readonly selection: Selection;
   /** May be the cluster itself. */
   readonly source: KeySource;
   /** The revision that the user chose. */
   readonly revision: number | undefined;
-  /** If `source` is the latest backup of a store: the whole history of that store. */
-  readonly history?: KeySource | undefined;
-  /** Throws if a file of the source is damaged, so that what was read from it may be wrong. */
-  readonly requireSound: (source: KeySource) => Promise<void>;
 }
 
-export interface SourcedPlan {
+interface SourcedPlan {
   /** The name of the source. */
   readonly source: string;
   readonly plan: RestorePlan;
@@ -125,17 +122,13 @@ class SourceSearch {
   }
 
   async plan(): Promise<SourcedPlan> {
-    const { source, revision, history = source } = this.#request;
+    const { source, revision } = this.#request;
     const latest = await this.#find(source);
     if (latest instanceof StateNotFoundError) {
-      const isStore = revision === undefined && isJoined(history) && history.kind !== 'cluster';
-      // In a history, a selection may be partly in the latest state, and partly deleted earlier.
-      const passes = history === source ? [true] : [false, true];
-      for (const skipsLatest of isStore ? passes : []) {
-        const state = await this.#find(history, skipsLatest);
-        if (!(state instanceof StateNotFoundError)) return await this.#planOf(state);
-      }
-      throw this.#notFound(latest);
+      const isStore = revision === undefined && isJoined(source) && source.kind !== 'cluster';
+      const earlier = isStore ? await this.#find(source, true) : latest;
+      if (earlier instanceof StateNotFoundError) throw this.#notFound(latest);
+      return await this.#planOf(earlier);
     }
     const planned = await this.#planOf(latest);
     const isChosen = revision !== undefined || source === this.#options.cluster;
@@ -153,19 +146,19 @@ class SourceSearch {
    * @param planned the plan for the newest backup, which is returned if nothing better is found
    */
   async #planBefore(latest: PastState, planned: SourcedPlan): Promise<SourcedPlan> {
-    const { source, history = source, selection } = this.#request;
+    const { source, selection } = this.#request;
     const identities = await this.#identities(latest);
     const hasOtherUids = async (state: PastState): Promise<boolean> =>
       [...(await this.#identities(state))].some(
         ([path, uid]) => (identities.get(path) ?? uid) !== uid,
       );
     let offer: string | undefined;
-    const earlier = await this.#find(history, true);
+    const earlier = await this.#find(source, true);
     if (!(earlier instanceof StateNotFoundError)) {
       if (await hasOtherUids(earlier)) return await this.#planOf(earlier);
       offer = await offerOf(earlier.found.objects.all(), earlier.now);
     }
-    if (selection.names.length === 0) offer ??= await this.#offerOfDeletions(history, latest);
+    if (selection.names.length === 0) offer ??= await this.#offerOfDeletions(source, latest);
     if (offer === undefined || planned.plan.writes.size > 0) return planned;
     throw new ToolError('failed', `nothing that is selected was deleted after ${source.name}`, {
       hint: `${offer}; --time and the name of an older backup also choose a state`,
@@ -206,7 +199,7 @@ class SourceSearch {
 
   /** Looks for the selected objects in one source. Returns the error if it lacks their state. */
   async #find(source: KeySource, skipsLatest = false): Promise<PastState | StateNotFoundError> {
-    const { selection, revision, requireSound } = this.#request;
+    const { selection, revision } = this.#request;
     const keys = await selectKeys([{ source, revision }], selection, this.#decoding);
     const past = new Registry(source, keys.selector.prefix, this.#decoding);
     const now = new Registry(this.#options.cluster, past.prefix, this.#decoding);
@@ -230,7 +223,7 @@ class SourceSearch {
   }
 
   async #planOf({ past, now, found }: PastState): Promise<SourcedPlan> {
-    const { selection, requireSound } = this.#request;
+    const { selection } = this.#request;
     const { kinds, names } = selection;
     const skipsReplaced = kinds.length + names.length === 0;
     const plan = await planRestore(found, { ...this.#options, past, now, skipsReplaced, names });

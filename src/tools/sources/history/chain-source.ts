@@ -10,6 +10,7 @@ import {
   type KeySource,
   PAGE_BYTES,
   type PageRequest,
+  type SourceBackup,
   type SourceChange,
   type SourceIdentity,
   type SourceRange,
@@ -26,6 +27,11 @@ export class ChainSource implements KeySource {
   constructor(reader: ChainReader) {
     this.name = reader.location;
     this.#reader = reader;
+  }
+
+  get backup(): SourceBackup {
+    const { backup, untilMillis } = this.#reader;
+    return { ...backup, untilMillis };
   }
 
   async revisions(): Promise<SourceRevisions> {

@@ -5,6 +5,7 @@ import { ToolError } from '../../../base/tool-error.js';
 import { CompactedError } from '../../../client/errors.js';
 import { etcdError, isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { backupError } from '../../backup/backup-error.js';
 import {
   type CurrentTimeline,
   hasLog,
@@ -110,6 +111,19 @@ export class JoinedHistory implements JoinedSource {
       text === undefined ? [] : [{ kind: 'lost-changes', text }],
     );
     return [...obstacles, ...origins];
+  }
+
+  async glance<T>(read: () => Promise<T>): Promise<T | undefined> {
+    const wanted = [this.#wantedAfter, this.#hasReadChanges, this.#hasMissedState] as const;
+    try {
+      return await read();
+    } catch (error) {
+      const isLost = error instanceof CompactedError || isEtcdError(error, 'Compacted');
+      if (isLost || backupError(error) instanceof ToolError) return undefined;
+      throw error;
+    } finally {
+      [this.#wantedAfter, this.#hasReadChanges, this.#hasMissedState] = wanted;
+    }
   }
 
   async endAt(revision: number): Promise<void> {

@@ -67,6 +67,8 @@ export interface SourceOptions extends Omit<UnpackSettings, 'keys'> {
    * elsewhere.
    */
   readonly walDirectory?: string | undefined;
+  /** Whether the caller tells the user which backup it reads. Otherwise that is a notice. */
+  readonly namesBackup?: boolean | undefined;
   /** Whether anything but a backup, a store of backups or a snapshot is refused. */
   readonly isBackup?: boolean | undefined;
   /**
@@ -276,7 +278,7 @@ class OpenedSource implements Source {
   }
 
   async #recover(location: string, state: RecoveryTarget): Promise<void> {
-    const { readsRevisions, isBackup, onNotice } = this.#request;
+    const { readsRevisions, isBackup, namesBackup, onNotice } = this.#request;
     const { recoverSnapshot } = await import('../../backup/restore/recovered-snapshot.js');
     const { fullBackupOf } = await import('../../backup/reading/chain-reader.js');
     this.backup = await unpacking(this.#request, async (settings) => {
@@ -288,7 +290,7 @@ class OpenedSource implements Source {
     const { path, manifest, revision, isChosen } = this.backup;
     this.#unpacked = path;
     this.fullBackup = manifest && fullBackupOf(manifest);
-    if (isChosen && !isBackup)
+    if (isChosen && !isBackup && !namesBackup)
       onNotice?.(`reading revision ${revision} of the backup ${this.fullBackup?.name}`);
   }
 
@@ -410,7 +412,7 @@ class OpenedSource implements Source {
     const storedTimes = this.#storedTimes();
     const request = { ...options, fs: nodeFs, path, name, temporary, checksHash, storedTimes };
     const original = path === this.#unpacked ? this.name : undefined;
-    const reading = { revision: state?.revision, lastRevision };
+    const reading = { revision: state?.revision, lastRevision, backup: this.fullBackup };
     return this.#keep(await openFiles({ ...request, ...reading, original, walDirectory }));
   }
 

@@ -1,11 +1,15 @@
-import { keyBytes } from '../../base/bytes.js';
-import { shownKey } from '../../base/shown-key.js';
-import { ToolError } from '../../base/tool-error.js';
-import { lastUninstall } from '../kubernetes/objects/last-uninstall.js';
-import type { TimeOptions } from '../sources/time/time-report.js';
-import { type ChangeSearch, lastChange } from './last-change.js';
-import { runsBetween, type Span, type SpanEnds } from './runs-between.js';
-import { type ChosenChanges, findTouchedKeys, type RevisionRun } from './touched-keys.js';
+import { keyBytes } from '../../../base/bytes.js';
+import { shownKey } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { lastUninstall } from '../../kubernetes/objects/last-uninstall.js';
+import type { TimeOptions } from '../../sources/time/time-report.js';
+import { findTouchedKeys, type RevisionRun } from '../touched-keys.js';
+import type { WritePolicy } from '../write-policy.js';
+import { DoubtfulChangesError, requireSamePeriod, unlessRepeated } from './earlier-runs.js';
+import { lastChange } from './last-change.js';
+import type { Recovery } from './recovery-plan.js';
+import { runsBetween, type SpanEnds } from './runs-between.js';
+import type { ChangeSearch } from './user-changes.js';
 
 /*
  * Users name what `revert` takes back in several ways, but its plan knows only lists of revisions.
@@ -25,38 +29,44 @@ export type WantedChanges =
    */
   | { readonly kind: 'last-uninstall'; readonly ends: SpanEnds };
 
-interface RevertChoice extends ChangeSearch, Pick<TimeOptions, 'onNotice'> {
+interface RevertChoice
+  extends ChangeSearch,
+    Pick<TimeOptions, 'onNotice'>,
+    Pick<WritePolicy, 'takesLeased'> {
   readonly changes: WantedChanges;
-}
-
-/** A selected change may have been made on either side of a time that the user has named. */
-export class DoubtfulSpanError extends ToolError {
-  readonly readings: Span['readings'];
-
-  constructor(key: Buffer, others: number, { readings }: Span) {
-    const which = `${shownKey(key)}${others > 0 ? ` and ${others} more` : ''}`;
-    super('invalid-argument', `it is not known whether ${which} changed within that time`);
-    this.readings = readings;
-  }
 }
 
 /**
  * Returns the revisions to take back. The range and the selection may be narrower than the ones
  * that were asked for: a release, for example, is limited to the namespace from which it was
  * uninstalled.
- * @throws ToolError if the history has no such change
+ * @throws ToolError if the history has no such change; DoubtfulChangesError
  */
 export async function chooseRevert(
   request: RevertChoice,
-): Promise<Pick<ChosenChanges, 'range' | 'runs' | 'selection'> & { isLastChange?: boolean }> {
-  const { source, changes, range, selection, decoding } = request;
+): Promise<Extract<Recovery, { kind: 'changes' }>> {
+  const { source, changes, range, selection, decoding, onNotice } = request;
+  const keys = { kind: 'changes', source, range, selection } as const;
   switch (changes.kind) {
     case 'revisions':
-      return { range, selection, runs: changes.runs };
-    case 'span':
-      return { range, selection, runs: await certainRuns(request, changes.ends) };
-    case 'last-change':
-      return { selection, isLastChange: true, ...(await lastChange(request)) };
+      return { ...keys, runs: changes.runs };
+    case 'span': {
+      const { since, until, last } = changes.ends;
+      const runs = await certainRuns(request, changes.ends);
+      // A user who names the last revision has named all that lie before it.
+      for (const run of last === undefined ? runs : [])
+        await requireSamePeriod(request, { ...run, since, takesNewChanges: until === undefined });
+      return { ...keys, runs };
+    }
+    case 'last-change': {
+      const newest = await lastChange(request);
+      const { first, last } = await unlessRepeated(request, newest);
+      if (last < newest.last)
+        onNotice?.(
+          `Going on with revision ${last}, which revision ${newest.last} has begun to take back`,
+        );
+      return { ...keys, isLastChange: true, runs: [{ first, last }] };
+    }
     case 'last-uninstall': {
       const uninstall = selection && (await lastUninstall(source, selection, decoding));
       if (uninstall === undefined) {
@@ -67,7 +77,7 @@ export async function chooseRevert(
       const last = changes.ends.last ?? uninstall.last;
       const ends = { ...changes.ends, first: uninstall.first, last };
       return {
-        range,
+        ...keys,
         selection: uninstall.selection,
         runs: await certainRuns({ ...request, selection: uninstall.selection }, ends),
       };
@@ -78,7 +88,7 @@ export async function chooseRevert(
 /**
  * Returns the revisions of a span. Its times may be estimates, which matters only if a selected
  * key has changed in the revisions that are in doubt.
- * @throws DoubtfulSpanError
+ * @throws DoubtfulChangesError
  */
 export async function certainRuns(
   request: Omit<RevertChoice, 'changes'>,
@@ -92,5 +102,9 @@ export async function certainRuns(
   const { keys } = await findTouchedKeys(chosen, await source.revisions());
   const [first] = keys.keys();
   if (first === undefined) return span.runs;
-  throw new DoubtfulSpanError(keyBytes(first), keys.size - 1, span);
+  const which = `${shownKey(keyBytes(first))}${keys.size > 1 ? ` and ${keys.size - 1} more` : ''}`;
+  throw new DoubtfulChangesError(`it is not known whether ${which} changed within that time`, [
+    { purpose: 'revert only what is certain', run: span.readings.narrow },
+    { purpose: 'include what is in doubt', run: span.readings.wide },
+  ]);
 }

@@ -1,13 +1,19 @@
-import { requireNoShortfall } from '../../base/shortfall.js';
-import type { DecodeOptions } from '../decoding/decode-value.js';
-import type { Selection } from '../decoding/object-selector.js';
-import { TimeDoubts } from '../read/time-doubts.js';
-import type { KeySource, SourceRange } from '../sources/source.js';
-import type { SourceState } from '../sources/source-diff.js';
-import { chosenStateOf, type TimeOptions, type WantedState } from '../sources/time/time-report.js';
-import { type Acceptance, FLAG_REMEDIES, withRemedy } from './write-shortfalls.js';
+import { requireNoShortfall } from '../../../base/shortfall.js';
+import type { DecodeOptions } from '../../decoding/decode-value.js';
+import type { Selection } from '../../decoding/object-selector.js';
+import { TimeDoubts } from '../../read/time-doubts.js';
+import type { KeySource, SourceRange } from '../../sources/source.js';
+import type { SourceState } from '../../sources/source-diff.js';
+import {
+  chosenStateOf,
+  type TimeOptions,
+  type WantedState,
+} from '../../sources/time/time-report.js';
+import { FLAG_REMEDIES, type WritePolicy, withRemedy } from '../write-policy.js';
 
-interface StateRequest extends Pick<TimeOptions, 'onNotice'>, Pick<Acceptance, 'allowsIncomplete'> {
+interface StateRequest
+  extends Pick<TimeOptions, 'onNotice'>,
+    Pick<WritePolicy, 'allowsIncomplete'> {
   readonly range: SourceRange;
   readonly selection?: Selection | undefined;
   readonly decoding: DecodeOptions;
@@ -33,7 +39,7 @@ export async function certainState(
   });
   const found = await doubts.shortfalls(source, request);
   requireNoShortfall(
-    found.map((each) => withRemedy(each, FLAG_REMEDIES.allowsIncomplete)),
+    found.map((each) => withRemedy(each, FLAG_REMEDIES.incomplete)),
     'nothing was written',
   );
   return state;

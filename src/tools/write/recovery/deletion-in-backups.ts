@@ -1,18 +1,15 @@
-import { differenceOf, joinKeys } from '../../base/key-join.js';
-import { shownKey } from '../../base/shown-key.js';
-import { ToolError } from '../../base/tool-error.js';
-import { hasLog } from '../sources/abilities.js';
-import { requireSound } from '../sources/completeness.js';
-import { knownKey, lossesIn, revisionBefore } from '../sources/gaps.js';
-import { lastBackupRevision } from '../sources/open/stored-history.js';
-import { RangeProbe } from '../sources/range-probe.js';
-import { eachKey, type KeySource, keyAt } from '../sources/source.js';
-import {
-  type ChangeSearch,
-  findLastChange,
-  type LastChange,
-  noChangeError,
-} from './last-change.js';
+import { differenceOf, joinKeys } from '../../../base/key-join.js';
+import { shownKey } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { hasLog } from '../../sources/abilities.js';
+import { requireSound } from '../../sources/completeness.js';
+import { knownKey, lossesIn, revisionBefore } from '../../sources/gaps.js';
+import { lastBackupRevision } from '../../sources/open/stored-history.js';
+import { RangeProbe } from '../../sources/range-probe.js';
+import { eachKey, type KeySource, keyAt } from '../../sources/source.js';
+import type { RevisionRun } from '../touched-keys.js';
+import { findLastChange, noChangeError } from './last-change.js';
+import type { ChangeSearch } from './user-changes.js';
 
 /*
  * Decides what `undelete KEY --from SOURCE` means when the user names neither a revision nor a
@@ -28,23 +25,18 @@ interface Request extends Pick<ChangeSearch, 'source' | 'range' | 'decoding'> {
   /** The cluster that is written to. */
   readonly cluster: KeySource;
   /** Whether keys that have changed are reset too. */
-  readonly overwrites: boolean;
+  readonly overwrites?: boolean | undefined;
 }
 
-type Finding =
-  /** The keys come from the latest state of the source. */
-  | { readonly kind: 'latest-state' }
-  /** This deletion is taken back. */
-  | ({ readonly kind: 'deletions' } & LastChange);
-
 /**
+ * Returns the deletion to take back, or undefined if the latest state of the source is meant.
  * @throws ToolError if the deletion may lie in revisions that the source lacks, or if the one that
  *   was found may have been made on purpose
  */
-export async function findDeletionInBackups(request: Request): Promise<Finding> {
+export async function findDeletionInBackups(request: Request): Promise<RevisionRun | undefined> {
   const { source, range, location } = request;
   const isEmpty = (await source.count(range)) === 0;
-  if (!isEmpty && (await isStateMeant(request))) return { kind: 'latest-state' };
+  if (!isEmpty && (await isStateMeant(request))) return undefined;
 
   const search = { ...request, onlyDeletions: true };
   const deletion = await findLastChange(search);
@@ -54,19 +46,19 @@ export async function findDeletionInBackups(request: Request): Promise<Finding> 
     // No deletion was found. The latest state is used if it has some of the keys, or if the history
     // is complete and so proves that they never existed. Otherwise the deletion may lie in
     // revisions that the source lacks, which is an error.
-    if (!isEmpty || isWhole) return { kind: 'latest-state' };
+    if (!isEmpty || isWhole) return undefined;
     await requireSound(source);
     throw await noChangeError(search);
   }
 
   // The latest state has none of the named keys, so the user can only mean this deletion.
-  if ((await source.count(deletion.range)) === 0) return { kind: 'deletions', ...deletion };
+  if (isEmpty) return deletion;
   // A deletion after the latest full backup is taken back too. That backup is from before the
   // deletion, so the user expects to get the keys from it.
   const backedUp = hasLog(source) ? Infinity : await lastBackupRevision(location);
-  if ((deletion.runs[0]?.first ?? 0) > backedUp) return { kind: 'deletions', ...deletion };
+  if (deletion.first > backedUp) return deletion;
   await refuseOldDeletion(deletion, request);
-  return { kind: 'latest-state' };
+  return undefined;
 }
 
 /**
@@ -105,24 +97,22 @@ export async function isStateMeant(
  * may have been done on purpose long ago, so the keys are named but not restored.
  * @throws ToolError if the cluster lacks one of the deleted keys, or has it with other content
  */
-async function refuseOldDeletion({ range, runs }: LastChange, request: Request): Promise<void> {
-  const { source, cluster } = request;
+async function refuseOldDeletion({ first, last }: RevisionRun, request: Request): Promise<void> {
+  const { source, cluster, range } = request;
   const message = `the cluster has all of these keys that the latest state of ${source.name} has`;
   let hintOfOther: string | undefined;
-  for (const { first, last } of runs) {
-    for await (const changes of source.changes({ range, from: first, to: last })) {
-      for (const change of changes.filter(({ isDelete }) => isDelete)) {
-        const { key } = change.keyValue;
-        const before = revisionBefore(change);
-        const present = await keyAt(cluster, key);
-        if (present === undefined) {
-          const hint = `deleted earlier: ${shownKey(key)}; --rev ${before} is from before that, and --since selects all deletions in a period`;
-          throw new ToolError('failed', message, { hint });
-        }
-        const deleted = hintOfOther ? undefined : await knownKey(source, key, before);
-        if (deleted !== undefined && differenceOf(deleted, present, 'lease'))
-          hintOfOther = `${shownKey(key)} was deleted earlier, and exists again with other content; --rev ${before} --overwrite resets it`;
+  for await (const changes of source.changes({ range, from: first, to: last })) {
+    for (const change of changes.filter(({ isDelete }) => isDelete)) {
+      const { key } = change.keyValue;
+      const before = revisionBefore(change);
+      const present = await keyAt(cluster, key);
+      if (present === undefined) {
+        const hint = `deleted earlier: ${shownKey(key)}; --rev ${before} is from before that, and --since selects all deletions in a period`;
+        throw new ToolError('failed', message, { hint });
       }
+      const deleted = hintOfOther ? undefined : await knownKey(source, key, before);
+      if (deleted !== undefined && differenceOf(deleted, present, 'lease'))
+        hintOfOther = `${shownKey(key)} was deleted earlier, and exists again with other content; --rev ${before} --overwrite resets it`;
     }
   }
   if (hintOfOther !== undefined) throw new ToolError('failed', message, { hint: hintOfOther });

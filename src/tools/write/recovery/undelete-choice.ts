@@ -1,31 +1,37 @@
-import { isLatest } from '../../base/recovery-target.js';
-import { requireNoShortfall } from '../../base/shortfall.js';
-import { ToolError } from '../../base/tool-error.js';
-import type { DecodeOptions } from '../decoding/decode-value.js';
-import type { Selection } from '../decoding/object-selector.js';
-import { lastUninstall } from '../kubernetes/objects/last-uninstall.js';
-import { requireLastChanges, requireSound } from '../sources/completeness.js';
-import { gapAround, NoChangeError, requireKnownKey } from '../sources/gaps.js';
-import type { KeySource, SourceRange } from '../sources/source.js';
-import type { SourceState } from '../sources/source-diff.js';
-import type { TimeOptions, WantedState } from '../sources/time/time-report.js';
+import { isLatest } from '../../../base/recovery-target.js';
+import { requireNoShortfall } from '../../../base/shortfall.js';
+import { ToolError } from '../../../base/tool-error.js';
+import type { DecodeOptions } from '../../decoding/decode-value.js';
+import type { Selection } from '../../decoding/object-selector.js';
+import { lastUninstall } from '../../kubernetes/objects/last-uninstall.js';
+import { requireLastChanges, requireSound } from '../../sources/completeness.js';
+import { gapAround, NoChangeError, requireKnownKey } from '../../sources/gaps.js';
+import type { KeySource, SourceRange } from '../../sources/source.js';
+import type { SourceState } from '../../sources/source-diff.js';
+import type { Moment } from '../../sources/time/moment.js';
+import type { TimeOptions, WantedState } from '../../sources/time/time-report.js';
+import type { StateOptions } from '../state-plan.js';
+import type { RevisionRun } from '../touched-keys.js';
+import type { WritePolicy } from '../write-policy.js';
 import { certainState } from './certain-state.js';
 import { findDeletionInBackups, isStateMeant } from './deletion-in-backups.js';
+import { seriesUpTo } from './deletion-series.js';
+import { DoubtfulChangesError, requireSamePeriod } from './earlier-runs.js';
 import { lastChange, prefixHint } from './last-change.js';
-import { certainRuns, DoubtfulSpanError } from './revert-choice.js';
+import type { Recovery } from './recovery-plan.js';
+import { certainRuns } from './revert-choice.js';
 import type { SpanEnds } from './runs-between.js';
-import type { ChosenChanges, RevisionRun } from './touched-keys.js';
-import type { Acceptance } from './write-shortfalls.js';
 
 /*
- * Decides what `undelete` brings back. Depending on the flags and on what the source has, that is
+ * Decides what `undelete` and `backup restore` bring back into a cluster. Depending on the flags and on what the source has, that is
  * either what some revisions have deleted, or the keys or objects of one earlier state. Nothing is
  * written here.
  */
 
 interface UndeleteRequest
   extends Pick<TimeOptions, 'onNotice'>,
-    Pick<Acceptance, 'allowsIncomplete'> {
+    Pick<StateOptions, 'objectsIfIn'>,
+    WritePolicy {
   readonly source: KeySource;
   /** The cluster that is written to. */
   readonly cluster: KeySource;
@@ -37,29 +43,16 @@ interface UndeleteRequest
   readonly location: string | undefined;
   readonly range: SourceRange;
   readonly selection: Selection | undefined;
+  /** Whether the keys of that latest state are meant even if it is from after their deletion. */
+  readonly takesLatestState?: boolean | undefined;
   /** The state that `--rev` or `--time` asks for. */
   readonly wanted: WantedState;
-  /** Whether keys that have changed are reset too. */
-  readonly overwrites: boolean;
   /**
    * The times of `--since` and `--until`. With `since`, the deletions between them are taken back.
    */
   readonly period: Pick<SpanEnds, 'since' | 'until'>;
   readonly decoding: DecodeOptions;
 }
-
-/** What is brought back. */
-export type Undeletion =
-  /** What some revisions have deleted. */
-  | ({ readonly kind: 'deletions' } & Pick<ChosenChanges, 'range' | 'runs'>)
-  /** The keys of a state. */
-  | { readonly kind: 'keys'; readonly state: SourceState }
-  /** Kubernetes objects. Without a revision, each as it was before its last deletion. */
-  | {
-      readonly kind: 'objects';
-      readonly selection: Selection;
-      readonly revision: number | undefined;
-    };
 
 /**
  * Returns the revisions of `--since` and `--until`.
@@ -69,14 +62,14 @@ async function runsOfPeriod(request: UndeleteRequest): Promise<RevisionRun[]> {
   try {
     return await certainRuns({ ...request, onlyDeletions: true }, request.period);
   } catch (error) {
-    if (!(error instanceof DoubtfulSpanError)) throw error;
+    if (!(error instanceof DoubtfulChangesError)) throw error;
     const hint = '--allow-incomplete restores what is in doubt too, and --rev takes one state';
     if (!request.allowsIncomplete)
       requireNoShortfall(
         [{ kind: 'unconfirmed', text: error.message, hint }],
         'nothing was written',
       );
-    return [error.readings.wide];
+    return error.readings.slice(-1).map(({ run }) => run);
   }
 }
 
@@ -84,30 +77,65 @@ async function runsOfPeriod(request: UndeleteRequest): Promise<RevisionRun[]> {
  * Reads a source to find out what `undelete` brings back.
  * @throws ToolError if there is no such deletion or state
  */
-export async function chooseUndeletion(request: UndeleteRequest): Promise<Undeletion> {
-  const { source, range, selection, wanted, period, decoding } = request;
-  if (period.since) return { kind: 'deletions', range, runs: await runsOfPeriod(request) };
+export async function chooseUndeletion(request: UndeleteRequest): Promise<Recovery> {
+  const { source, range, selection, wanted, period, decoding, objectsIfIn } = request;
+  const deletions = { kind: 'changes', source, range, selection, onlyDeletions: true } as const;
+  if (period.since) {
+    const runs = await runsOfPeriod(request);
+    for (const run of runs)
+      await requireSameAge({ ...request, overwrites: false }, run, period.since);
+    return { ...deletions, runs };
+  }
   const isStateChosen = !isLatest(wanted.state) || wanted.moment !== undefined;
   if (!isStateChosen) await requireLastChanges(source);
-  const last = selection || isStateChosen ? undefined : await lastDeletion(request);
-  if (last) return last;
+  const needsNoSearch = selection || isStateChosen || request.takesLatestState;
+  const last = needsNoSearch ? undefined : await lastDeletion(request);
+  if (last) {
+    const { runs, notice } = await seriesUpTo({ source, range, decoding }, last);
+    if (notice) request.onNotice?.(notice);
+    return { ...deletions, runs, isLastChange: true };
+  }
   const state = await certainState(source, wanted, request);
+  if (wanted.moment) {
+    const since = { first: state.revision + 1, last: (await source.revisions()).current };
+    await requireSameAge(request, since, wanted.moment);
+  }
   if (selection === undefined) {
     await requireKnownKey(source, range, state.revision);
-    await requireKeysToRestore(state, request);
-    return { kind: 'keys', state };
+    if (!request.deletesCreated) await requireKeysToRestore(state, request);
+    return { kind: 'state', ...state, range, objectsIfIn };
   }
   const isRelease = (selection.content?.releases.length ?? 0) > 0 && !isStateChosen;
   const uninstall = isRelease ? await lastUninstall(source, selection, decoding) : undefined;
   if (uninstall)
-    return { kind: 'objects', selection: uninstall.selection, revision: uninstall.first - 1 };
+    return {
+      kind: 'objects',
+      source,
+      selection: uninstall.selection,
+      revision: uninstall.first - 1,
+    };
   if (isRelease && source === request.cluster) {
     throw new ToolError('failed', 'the history has no uninstall of this release', {
       hint: '--rev and --time take a state that had its objects, and --from a backup',
     });
   }
   const revision = wanted.moment ? state.revision : wanted.state.revision;
-  return { kind: 'objects', selection, revision };
+  return { kind: 'objects', source, selection, revision };
+}
+
+/**
+ * An age such as `10m` stands for a later revision when the command is repeated.
+ * @throws DoubtfulChangesError
+ */
+async function requireSameAge(
+  request: UndeleteRequest,
+  run: RevisionRun,
+  since: Moment,
+): Promise<void> {
+  // Only the history of the cluster itself has the writes of an earlier run.
+  if (request.source !== request.cluster) return;
+  const search = { ...request, onlyDeletions: !request.overwrites };
+  await requireSamePeriod(search, { ...run, since, takesNewChanges: false });
 }
 
 /**
@@ -122,17 +150,14 @@ export function requireLatestState(source: KeySource): void {
 }
 
 /** Returns undefined if the latest state of the source is meant. */
-async function lastDeletion(request: UndeleteRequest): Promise<Undeletion | undefined> {
+async function lastDeletion(request: UndeleteRequest): Promise<RevisionRun | undefined> {
   const { source, range, decoding, location } = request;
-  if (location === undefined || source === request.cluster) {
-    const last = await lastChange({ source, range, decoding, onlyDeletions: true });
-    return { kind: 'deletions', ...last };
-  }
+  if (location === undefined || source === request.cluster)
+    return lastChange({ source, range, decoding, onlyDeletions: true });
   // `--from` names another running cluster. Its deletions say nothing about what the target has
   // lost, so its present keys are meant.
   if (source.kind === 'cluster') return undefined;
-  const found = await findDeletionInBackups({ ...request, location });
-  return found.kind === 'latest-state' ? undefined : found;
+  return findDeletionInBackups({ ...request, location });
 }
 
 /**

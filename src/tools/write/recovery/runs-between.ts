@@ -1,8 +1,8 @@
-import { requireLastChanges } from '../sources/completeness.js';
-import type { KeySource } from '../sources/source.js';
-import type { Moment } from '../sources/time/moment.js';
-import { type TimeOptions, TimeReport } from '../sources/time/time-report.js';
-import { joinedRuns, type RevisionRun } from './touched-keys.js';
+import { requireLastChanges } from '../../sources/completeness.js';
+import type { KeySource } from '../../sources/source.js';
+import type { Moment } from '../../sources/time/moment.js';
+import { type TimeOptions, TimeReport } from '../../sources/time/time-report.js';
+import { joinedRuns, type RevisionRun } from '../touched-keys.js';
 
 /**
  * The start of a span is a time (`since`) or a revision (`first`), and so is its end (`until` or
@@ -15,7 +15,7 @@ export interface SpanEnds {
   readonly last?: number | undefined;
 }
 
-export interface Span {
+interface Span {
   /** Empty if nothing has changed in the span. */
   readonly runs: RevisionRun[];
   /** The revisions that may have been made just inside or just outside the span. */

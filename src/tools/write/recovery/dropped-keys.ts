@@ -1,15 +1,15 @@
-import { joinKeys } from '../../base/key-join.js';
-import { shownKey } from '../../base/shown-key.js';
-import { ToolError } from '../../base/tool-error.js';
-import type { DecodeOptions } from '../decoding/decode-value.js';
-import type { Selection } from '../decoding/object-selector.js';
-import { Registry } from '../kubernetes/objects/registry.js';
-import { isLasting } from '../kubernetes/objects/restore-objects.js';
-import { keysOf } from '../sources/net-changes.js';
-import type { AbandonedTimeline } from '../sources/open/stored-history.js';
-import { selectKeys } from '../sources/selected-objects.js';
-import { type KeySource, keyAt, type SourceRange } from '../sources/source.js';
-import { stateOf } from '../sources/source-diff.js';
+import { joinKeys } from '../../../base/key-join.js';
+import { shownKey } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
+import type { DecodeOptions } from '../../decoding/decode-value.js';
+import type { Selection } from '../../decoding/object-selector.js';
+import { Registry } from '../../kubernetes/objects/registry.js';
+import { isLasting } from '../../kubernetes/objects/restore-objects.js';
+import { keysOf } from '../../sources/net-changes.js';
+import type { AbandonedTimeline } from '../../sources/open/stored-history.js';
+import { selectKeys } from '../../sources/selected-objects.js';
+import { type KeySource, keyAt, type SourceRange } from '../../sources/source.js';
+import { stateOf } from '../../sources/source-diff.js';
 import { findLastChange } from './last-change.js';
 
 /*
@@ -40,8 +40,7 @@ export async function requireNoneDropped(
       source,
       onlyDeletions: true,
     });
-    const [run] = deletion?.runs ?? [];
-    if (run !== undefined) throw droppedError(range.key, number, ` --rev=${run.first - 1}`);
+    if (deletion) throw droppedError(range.key, number, ` --rev=${deletion.first - 1}`);
   }
 }
 

@@ -1,0 +1,147 @@
+import { keyBytes } from '../../../base/bytes.js';
+import { counted } from '../../../base/counted.js';
+import { SECOND } from '../../../base/period.js';
+import { shownKey } from '../../../base/shown-key.js';
+import type { TimeBounds } from '../../../base/time-span.js';
+import { extendTo, glanceAt, partsIn } from '../../sources/abilities.js';
+import { type Chronology, narrowed } from '../../sources/time/chronology.js';
+import { readChronology } from '../../sources/time/read-chronology.js';
+import { joinedRuns, type RevisionRun } from '../touched-keys.js';
+import { requireNoneBegun } from './earlier-runs.js';
+import { type Commit, readTrail, type TrailChange } from './trail.js';
+import { type ChangeSearch, UserChanges } from './user-changes.js';
+
+/*
+ * A script deletes the keys of a prefix one at a time, so `undelete PREFIX` means more than the last
+ * revision. This file goes back from that to where the series of deletions began. It is a guess where
+ * etcd has no times, so the deletions before the series are named.
+ */
+
+/** Two deletions of a series are at most this far apart. */
+const MAX_PAUSE = { millis: 10 * SECOND, revisions: 1000 };
+/** Where the times do not show how far that is, at most this many revisions may lie between them. */
+const MAX_UNTIMED_REVISIONS = 100;
+/** Each further read of the history reaches this many times as far back. */
+const GROWTH = 4;
+
+export interface Series {
+  readonly runs: readonly RevisionRun[];
+  /** Names the keys that were deleted before, and are still missing. */
+  readonly notice?: string | undefined;
+}
+
+/**
+ * Returns the deletions of a range that lead up to its last one.
+ * @throws DoubtfulChangesError
+ */
+export async function seriesUpTo(search: ChangeSearch, last: RevisionRun): Promise<Series> {
+  const { source, range } = search;
+  if (range.rangeEnd.length === 0 || last.first < last.last) return { runs: [last] };
+  const userChanges = await UserChanges.of(search);
+  const { current, compacted } = await source.revisions();
+  /** Reads the history from a revision on, and returns the series with the commits before it. */
+  const read = async (from: number) => {
+    const commits = (await readTrail(userChanges, { from, to: current })) ?? [];
+    const upToLast = commits.filter((each) => each.last <= last.last);
+    return { from, ...(await new SeriesSearch(search, last).among(upToLast)) };
+  };
+  const start = partsIn(source, 0, last.last).at(-1)?.from ?? compacted + 1;
+  let found = await read(Math.max(start, last.first - MAX_PAUSE.revisions));
+  while (!found.hasEnded && found.from > (found.runs[0]?.first ?? 0) - MAX_PAUSE.revisions) {
+    const { from } = found;
+    const further = await glanceAt(source, async () => {
+      await extendTo(source, from - 2);
+      const { compacted: oldest } = await source.revisions();
+      const part = partsIn(source, 0, from - 1).at(-1);
+      const wanted = from - Math.max(MAX_PAUSE.revisions, GROWTH * (last.first - from));
+      const next = part?.isGap ? part.from : Math.max(part?.from ?? oldest + 1, wanted);
+      return next < from ? read(next) : undefined;
+    });
+    if (further === undefined) break;
+    found = further;
+  }
+  const { runs, before } = found;
+  const run = { first: runs[0]?.first ?? last.first, last: last.last };
+  requireNoneBegun(before, { purpose: 'restore what was deleted since', run }, search);
+  return { runs, notice: noticeOf(before) };
+}
+
+class SeriesSearch {
+  readonly #search: ChangeSearch;
+  readonly #last: RevisionRun;
+  readonly #hasLease = new Map<bigint, boolean>();
+  #chronology: Promise<Chronology | undefined> | undefined;
+
+  constructor(search: ChangeSearch, last: RevisionRun) {
+    this.#search = search;
+    this.#last = last;
+  }
+
+  /** @param commits those up to the last deletion */
+  async among(commits: readonly Commit[]) {
+    const runs: RevisionRun[] = [this.#last];
+    let [oldest, hasPuts] = [commits.length - 1, false];
+    let at = oldest - 1;
+    for (; at >= 0; at--) {
+      const [commit, next] = [commits[at], commits[oldest]] as [Commit, Commit];
+      hasPuts ||= commit.changes.some(({ after }) => after !== undefined);
+      if (!(await this.#isLoss(commit))) continue;
+      if (!(await this.#isFollowedBy(commit, next, hasPuts, commits[0] as Commit))) break;
+      runs.push({ first: commit.first, last: commit.last });
+      [oldest, hasPuts] = [at, false];
+    }
+    const before = commits.slice(0, Math.max(0, oldest));
+    return { runs: joinedRuns(runs), before, hasEnded: at >= 0 || hasPuts };
+  }
+
+  /** Not if its keys were created again before the last deletion, or have gone with their lease. */
+  async #isLoss({ changes }: Commit): Promise<boolean> {
+    const deletions = changes.filter(({ after }) => after === undefined);
+    const isBack = ({ later }: TrailChange): boolean =>
+      (later?.commit.last ?? Infinity) <= this.#last.last;
+    if (deletions.length === 0 || deletions.some(isBack)) return false;
+    const lease = deletions[0]?.before?.lease;
+    if (!lease || deletions.some(({ before }) => before?.lease !== lease)) return true;
+    if (!this.#hasLease.has(lease))
+      this.#hasLease.set(lease, (await this.#search.source.leaseSeconds(lease)) !== undefined);
+    return this.#hasLease.get(lease) === true;
+  }
+
+  /**
+   * Where the times leave it open, only deletions of single keys form a series, and only if no key of
+   * the range was written between them.
+   */
+  async #isFollowedBy(
+    earlier: Commit,
+    later: Commit,
+    hasPuts: boolean,
+    oldest: Commit,
+  ): Promise<boolean> {
+    if (earlier.isGap || later.first - earlier.last > MAX_PAUSE.revisions) return false;
+    const { source, decoding } = this.#search;
+    const request = {
+      decoding,
+      revisions: { from: oldest.first, to: this.#last.last },
+      listed: {},
+    };
+    this.#chronology ??= glanceAt(source, () => readChronology(source, request));
+    const chronology = await this.#chronology;
+    const timeOf = ({ last, time }: Commit): TimeBounds =>
+      narrowed(chronology?.boundsOf(last) ?? { notBefore: undefined, notAfter: undefined }, time);
+    const [start, end] = [timeOf(earlier), timeOf(later)];
+    if ((end.notBefore ?? 0) - (start.notAfter ?? Infinity) > MAX_PAUSE.millis) return false;
+    if ((end.notAfter ?? Infinity) - (start.notBefore ?? 0) <= MAX_PAUSE.millis) return true;
+    const areSingle = earlier.changes.length === 1 && later.changes.length === 1;
+    return areSingle && !hasPuts && later.first - earlier.last <= MAX_UNTIMED_REVISIONS;
+  }
+}
+
+function noticeOf(commits: readonly Commit[]): string | undefined {
+  const missing = commits.flatMap(({ changes }) =>
+    changes.filter(({ before, after, later }) => !after && !later && !before?.lease),
+  );
+  const newest = missing.at(-1);
+  if (newest === undefined) return undefined;
+  const example = `${shownKey(keyBytes(newest.key))}${missing.length > 1 ? ', ...' : ''}`;
+  return `Deleted earlier, and not restored: ${counted(missing.length, 'key')} (${example}); --rev ${newest.commit.first - 1} is from before the last of these deletions, and --since selects all in a period`;
+}
