@@ -80,9 +80,9 @@ async function buildProgram() {
     .filter((name) => name.endsWith('.ts'))
     .map((name) => `src/commands/${name.replaceAll('\\', '/')}`);
   const input = {
-    'cli/oclif-program': 'src/cli/frame/program/oclif-program.ts',
-    'cli/shortcut': 'src/cli/frame/program/shortcut.ts',
-    plugin: 'src/cli/frame/program/plugin-exports.ts',
+    'cli/oclif-program': 'src/cli/program/oclif-program.ts',
+    'cli/shortcut': 'src/cli/program/shortcut.ts',
+    plugin: 'src/cli/program/plugin-exports.ts',
     ...entryPointsOf(commandFiles),
   };
   // Which oclif the program gets is decided at its start; see load-part.ts.
@@ -95,7 +95,7 @@ async function buildProgram() {
   writeOutput('oclif.manifest.json', text);
   const shortcutIds = commands.filter((command) => command.hasShortcut).map(({ id }) => id);
   await bundle({
-    input: { 'cli/start': 'src/cli/frame/program/start.ts' },
+    input: { 'cli/start': 'src/cli/program/start.ts' },
     define: startConstants(commands, shortcutIds),
   });
 }
@@ -134,7 +134,7 @@ function buildLibraryForBundlers(input) {
 
 async function buildSingleFiles() {
   for (const name of ['oclif-bundle', 'shortcut-base']) {
-    const input = { [`cli/${name}`]: `src/cli/frame/program/${name}.ts` };
+    const input = { [`cli/${name}`]: `src/cli/program/${name}.ts` };
     // oclif would use TypeScript to run a plugin from its sources, which the program turns off.
     await bundle({ input, external: ['typescript'] });
   }
@@ -244,7 +244,7 @@ function removeOthers(directory = 'dist') {
  */
 function writeTypes() {
   const folder = 'dist/commonjs/types';
-  const entryPoints = [...LIBRARY, 'cli/frame/program/plugin-exports'];
+  const entryPoints = [...LIBRARY, 'cli/program/plugin-exports'];
   for (const old of [folder, 'dist/types']) rmSync(old, { recursive: true, force: true });
   const argv = ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.types.json'];
   const outcome = spawnSync(process.execPath, argv, { stdio: 'inherit' });

@@ -9,10 +9,10 @@
 
 /** What `get` needs, and so nearly every command. */
 const CLIENT_COMMANDS = [
-  'cli/frame/program/main.ts',
-  'cli/frame/bases/client-command.ts',
-  'cli/frame/catalog/program-tree.ts',
-  'cli/frame/catalog/manifest.ts',
+  'cli/program/main.ts',
+  'cli/bases/client-command.ts',
+  'cli/catalog/program-tree.ts',
+  'cli/catalog/manifest.ts',
   'cli/etcdctl/kv/get.ts',
   'cli/read/get-flags.ts',
   'cli/output/output.ts',
@@ -24,7 +24,7 @@ const CLIENT_COMMANDS = [
 
 const TOOLS = {
   files: ['base/platform/files', 'base/platform/locks'],
-  tls: ['client/transport/verify-server.ts', 'cli/frame/connection/tls-options.ts'],
+  tls: ['client/transport/verify-server.ts', 'cli/connection/tls-options.ts'],
   databases: ['tools/files/database', 'tools/files/keys/live-entries.ts'],
   wal: ['storage/offline/log-reader.ts', 'tools/replay/outcomes/member-log.ts'],
   decoding: ['tools/decoding/selection-scan.ts', 'cli/output/record-printer.ts'],
@@ -40,7 +40,7 @@ const TOOLS = {
   reading: [
     'tools/read/read.ts',
     'tools/sources/cluster-source.ts',
-    'cli/frame/bases/source-command.ts',
+    'cli/bases/source-command.ts',
     'cli/sources/source-flags.ts',
     'cli/salvage/member-findings.ts',
   ],
@@ -69,7 +69,7 @@ const SERVER = ['server/serve.ts', 'storage/backend/lmdb.ts'];
 export const BUNDLES = {
   program: {
     client: CLIENT_COMMANDS,
-    help: ['cli/frame/catalog', 'cli/frame/guess', 'cli/frame/program/own-report.ts'],
+    help: ['cli/catalog', 'cli/program/guess', 'cli/program/own-report.ts'],
     ...TOOLS,
   },
   server: { server: SERVER },

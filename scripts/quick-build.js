@@ -44,7 +44,7 @@ const { text, commands } = await createManifest(root);
 write('oclif.manifest.json', text);
 await build({
   ...COMMONJS,
-  entryPoints: ['start', 'oclif-bundle'].map((name) => `src/cli/frame/program/${name}.ts`),
+  entryPoints: ['start', 'oclif-bundle'].map((name) => `src/cli/program/${name}.ts`),
   outdir: 'dist/cli',
   outExtension: { '.js': '.cjs' },
   external: ['typescript'],
@@ -88,9 +88,9 @@ function keepImports({ onResolve }) {
 }
 
 function replaceEntryPoints() {
-  forward('dist/cli/oclif-program.cjs', 'src/cli/frame/program/oclif-program.ts');
+  forward('dist/cli/oclif-program.cjs', 'src/cli/program/oclif-program.ts');
   forward('dist/cli/server.cjs', 'src/cli/serve/server-program.ts');
-  forward('dist/plugin.cjs', 'src/cli/frame/program/plugin-exports.ts');
+  forward('dist/plugin.cjs', 'src/cli/program/plugin-exports.ts');
   for (const name of LIBRARY) forward(`dist/commonjs/${name}.cjs`, `src/${name}.ts`);
   // oclif would take the files of deleted commands for commands.
   const commandFiles = new Set();

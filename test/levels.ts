@@ -29,7 +29,7 @@ export const FULL_RUN_ONLY: readonly string[] = [
   'test/e2e/{ui/sources,top,prompt}.test.ts',
   'test/commands/wal-view/*',
   'test/{cli,interop}/completion*.test.ts',
-  'test/cli/frame/{guess/guesses,catalog/examples}.slow.test.ts',
+  'test/cli/{program/guess/guesses,catalog/examples}.slow.test.ts',
 
   // Variants of tests that stay: `interop/mixed-cluster`, `cluster-changes-hands`, `e2e/membership`,
   // `follow/standby`, the tests of TLS between peers, and the simulator.

@@ -7,11 +7,11 @@ import { type StreamedBucket, streamBboltFile } from '../../src/storage/bbolt/st
 import { encodeRevisionKey } from '../../src/storage/mvcc/revision-key.js';
 import { appendHash } from '../../src/storage/snap/snapshot-checksum.js';
 import { writeManifest } from '../../src/tools/backup/catalog.js';
+import { OpenSegment } from '../../src/tools/backup/following/open-segment.js';
+import { SegmentWriter } from '../../src/tools/backup/following/segment-writer.js';
 import { readInventory } from '../../src/tools/backup/inventory.js';
 import type { Manifest } from '../../src/tools/backup/manifest.js';
-import { OpenSegment } from '../../src/tools/backup/segments/open-segment.js';
 import { type Position, segmentFile } from '../../src/tools/backup/segments/segment.js';
-import { SegmentWriter } from '../../src/tools/backup/segments/segment-writer.js';
 import { packed } from '../../src/tools/backup/snapshot-stream.js';
 import type { EncryptionKeys } from '../../src/tools/encryption/encryption-keys.js';
 import { openDatabase } from '../../src/tools/files/database/database.js';

@@ -1,12 +1,12 @@
 import type { Flag } from '../../src/base/flags/declaration.js';
-import { commandExamples } from '../../src/cli/frame/catalog/help.js';
+import { commandExamples } from '../../src/cli/catalog/help.js';
 import {
   helpFlag,
   type ManifestCommand,
   type ManifestCommands,
   type ManifestFlag,
-} from '../../src/cli/frame/catalog/manifest.js';
-import { PROGRAMS, SECTIONS } from '../../src/cli/frame/catalog/programs.js';
+} from '../../src/cli/catalog/manifest.js';
+import { PROGRAMS, SECTIONS } from '../../src/cli/catalog/programs.js';
 import { EXIT_CODES, exitCodeRows } from './exit-codes.js';
 import { code, fenced, GENERATED, page, prose, table } from './markdown.js';
 

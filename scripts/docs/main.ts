@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
-import { readManifest } from '../../src/cli/frame/catalog/manifest.js';
+import { readManifest } from '../../src/cli/catalog/manifest.js';
 import { commandReference } from './command-reference.js';
 import { measure } from './measure.js';
 import { serverReference } from './server-reference.js';

@@ -1,6 +1,6 @@
 /**
  * How a command fails: the exit codes, and the error that carries one. Commands throw a
- * {@link CommandFailure}, and `frame/program/main.ts` prints it and exits with its code.
+ * {@link CommandFailure}, and `program/main.ts` prints it and exits with its code.
  */
 
 import { errorMessage } from '../base/errors.js';

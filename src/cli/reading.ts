@@ -7,9 +7,9 @@ import type { OperationOptions } from '../base/operation.js';
 import { isSystemError } from '../base/platform/errno.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { fileFailure } from './file-failure.js';
-import { ProgressLine } from './frame/terminal/progress-line.js';
-import type { Terminal } from './frame/terminal/terminal.js';
 import type { OutputFormat } from './output/output-format.js';
+import { ProgressLine } from './terminal/progress-line.js';
+import type { Terminal } from './terminal/terminal.js';
 
 /** Reports progress in bytes. */
 export type Progress = (done: number, total: number) => void;

@@ -1,10 +1,10 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { BaseCommand } from '../cli/frame/bases/base-command.js';
-import { withPassword } from '../cli/frame/batch/batch-password.js';
-import { runScript } from '../cli/frame/batch/run-script.js';
-import type { Section } from '../cli/frame/catalog/programs.js';
+import { withPassword } from '../cli/program/batch/batch-password.js';
+import { runScript } from '../cli/program/batch/run-script.js';
 
 const FLAGS = {
   'keep-going': boolFlag('continue after a command has failed'),
@@ -71,7 +71,7 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
   }
 
   async #prompt(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { runPrompt } = await import('../cli/frame/batch/run-prompt.js');
+    const { runPrompt } = await import('../cli/program/batch/run-prompt.js');
     const exitCode = await runPrompt({
       invocation: this.invocation,
       input: await withPassword(input, this.terminal),

@@ -1,9 +1,9 @@
 import { boolFlag } from '../base/flags/declaration.js';
 import { clampToSafe, parseGoInt } from '../base/flags/flag-values.js';
-import { singleArgument } from '../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { Section } from '../cli/frame/catalog/programs.js';
+import { singleArgument } from '../cli/args/argument-count.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 
 const FLAGS = {
   physical: boolFlag('return only when the old revisions are gone from the database'),

@@ -1,10 +1,10 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag } from '../base/flags/declaration.js';
 import { quoteGo } from '../base/go-format.js';
-import { type ParsedArguments, ParseError } from '../cli/frame/args/flag-set.js';
-import { BaseCommand } from '../cli/frame/bases/base-command.js';
-import type { ProgramName } from '../cli/frame/catalog/programs.js';
-import { completionScript, SHELLS } from '../cli/frame/completion/scripts.js';
+import { type ParsedArguments, ParseError } from '../cli/args/flag-set.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import type { ProgramName } from '../cli/catalog/programs.js';
+import { completionScript, SHELLS } from '../cli/program/completion/scripts.js';
 
 const FLAGS = { 'no-descriptions': boolFlag('offer only the words, without their explanations') };
 

@@ -1,11 +1,11 @@
-import { keyRange } from '../cli/etcdctl/kv/key-range.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { SourceCommand } from '../cli/frame/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { keyRange } from '../cli/args/key-range.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { LOG_FLAGS } from '../cli/sources/log-flags.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
-import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { COPY_FLAGS, copyNames, runCopy } from '../cli/write/copy-command.js';
 import { tellOrigin } from '../cli/write/write-keys.js';
 import { INCOMPLETE_FLAG, writeTarget } from '../cli/write/write-target.js';

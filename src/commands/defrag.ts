@@ -1,12 +1,12 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { formatGoMillis } from '../base/go-format.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { targetEndpoints } from '../cli/connection/target-endpoints.js';
 import { refuseStrayArguments } from '../cli/etcdctl/endpoint/stray-arguments.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import { targetEndpoints } from '../cli/frame/connection/target-endpoints.js';
 import { errorText } from '../client/errors.js';
 
 const FLAGS = {

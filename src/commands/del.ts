@@ -1,10 +1,10 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { CONFIRM_FLAGS } from '../cli/args/grammar.js';
+import { ClientCommand, type ClientContext } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { DEL_FLAGS, DEL_USAGE, deleteRequest } from '../cli/etcdctl/kv/del.js';
 import { warnBeforeRangeDelete } from '../cli/etcdctl/kv/range-warning.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { CONFIRM_FLAGS } from '../cli/frame/args/grammar.js';
-import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
-import type { Section } from '../cli/frame/catalog/programs.js';
 import { writeOutput } from '../cli/output/output.js';
 import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
 import { importCommand, undeleteCommand } from '../cli/write/undo-command.js';

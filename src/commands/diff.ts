@@ -1,6 +1,11 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag, type FlagValues, type ValueType, valueFlag } from '../base/flags/declaration.js';
 import { parseFlagValue } from '../base/flags/flag-values.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { prefixFlag } from '../cli/args/grammar.js';
+import { requireAtMostOne, sinceFlag, timeFlag } from '../cli/args/time-flags.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import {
   DECODE_FLAGS,
   decodeOptions,
@@ -10,11 +15,6 @@ import {
   requireDecrypted,
 } from '../cli/decoding/decode-flags.js';
 import { CommandFailure } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { prefixFlag } from '../cli/frame/args/grammar.js';
-import { requireAtMostOne, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
-import { SourceCommand } from '../cli/frame/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { withNamedObject } from '../cli/kubernetes/named-object.js';
 import {
   OBJECT_FLAGS,
@@ -33,8 +33,8 @@ import {
   withWalDirectories,
 } from '../cli/read/diff-sides.js';
 import { requireInferredKey } from '../cli/read/inferred-key.js';
-import { WAL_DIRS_FLAG } from '../cli/salvage/member-places.js';
 import { keyOrSource, type ResolvedKeys } from '../cli/sources/key-or-source.js';
+import { WAL_DIRS_FLAG } from '../cli/sources/member-places.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { printAnswer } from '../cli/sources/open-keys.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';

@@ -1,5 +1,10 @@
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { coloursFor } from '../base/platform/colours.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { periodOf, sinceFlag, timeFlag } from '../cli/args/time-flags.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { fillLines } from '../cli/catalog/wrap.js';
 import { requireReplaceable } from '../cli/doctor/bundle-file.js';
 import { connectionOptions, withDoctorConnection } from '../cli/doctor/doctor-connection.js';
 import {
@@ -15,14 +20,9 @@ import { prometheusSource } from '../cli/doctor/prometheus-source.js';
 import { checksAmong, requireChecked, SKIP_FLAG } from '../cli/doctor/skipped-checks.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { writeTextFile } from '../cli/files/text-file.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { periodOf, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import { fillLines } from '../cli/frame/catalog/wrap.js';
-import { repeatedLine } from '../cli/frame/guess/repeated-line.js';
-import { memberPlaces, WAL_DIRS_FLAG } from '../cli/salvage/member-places.js';
+import { repeatedLine } from '../cli/program/guess/repeated-line.js';
 import { argumentsOf, COPY_NOTE, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
+import { memberPlaces, WAL_DIRS_FLAG } from '../cli/sources/member-places.js';
 import { endpointsOf } from '../tools/doctor/collect/choose-endpoints.js';
 import { type Examination, runExamination } from '../tools/doctor/examination/run-examination.js';
 import { bundleJson, reportJson, reportText } from '../tools/doctor/report.js';

@@ -1,11 +1,11 @@
 import { errorMessage } from '../base/errors.js';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import type { ProgramName } from '../cli/catalog/programs.js';
 import { metricDocumentation } from '../cli/cluster/metric-families.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { BaseCommand } from '../cli/frame/bases/base-command.js';
-import type { ProgramName } from '../cli/frame/catalog/programs.js';
-import { ToolLogger } from '../cli/frame/terminal/tool-log.js';
+import { ToolLogger } from '../cli/terminal/tool-log.js';
 import { readMetrics } from '../client/server-metrics.js';
 
 const FLAGS = {

@@ -1,12 +1,12 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag } from '../base/flags/declaration.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand, type ClientContext } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { LeasedWork } from '../cli/etcdctl/lock/leased-work.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
-import type { Section } from '../cli/frame/catalog/programs.js';
-import { abortedBySignals, ETCD_SIGNALS } from '../cli/frame/terminal/interruption.js';
 import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
+import { abortedBySignals, ETCD_SIGNALS } from '../cli/terminal/interruption.js';
 import {
   CANDIDACY_LOST,
   Election,

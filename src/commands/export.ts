@@ -9,14 +9,14 @@ import {
   DirectoryLockedError,
 } from '../base/platform/locks/directory-lock.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { OfflineCommand } from '../cli/bases/offline-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { fileFailure } from '../cli/file-failure.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import { ProgressLine } from '../cli/frame/terminal/progress-line.js';
-import { ToolLogger } from '../cli/frame/terminal/tool-log.js';
 import { argumentsOf, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
+import { ProgressLine } from '../cli/terminal/progress-line.js';
+import { ToolLogger } from '../cli/terminal/tool-log.js';
 import {
   BackendOpenError,
   BboltError,

@@ -1,8 +1,8 @@
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import { CONNECTION_FLAGS } from '../cli/catalog/global-flags.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { BaseCommand } from '../cli/frame/bases/base-command.js';
-import { CONNECTION_FLAGS } from '../cli/frame/catalog/global-flags.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { requestFault } from '../testing/fault-client.js';
 import { faultRows, requireFault } from '../testing/faults.js';
 

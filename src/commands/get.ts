@@ -1,10 +1,10 @@
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
+import type { Session } from '../cli/connection/session.js';
 import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { GET_FLAGS, GET_USAGE, type GetFlags, rangeRequest } from '../cli/etcdctl/kv/get.js';
 import { badArguments } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { Section } from '../cli/frame/catalog/programs.js';
-import type { Session } from '../cli/frame/connection/session.js';
 import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
 import { writeOutput } from '../cli/output/output.js';
 import { type OutputFormat, RESPONSE_FORMATS } from '../cli/output/output-format.js';

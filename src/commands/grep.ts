@@ -1,13 +1,13 @@
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { isLatest } from '../base/recovery-target.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { prefixFlag } from '../cli/args/grammar.js';
+import { keyRange } from '../cli/args/key-range.js';
+import { momentOf, sinceFlag } from '../cli/args/time-flags.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
-import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { prefixFlag } from '../cli/frame/args/grammar.js';
-import { momentOf, sinceFlag } from '../cli/frame/args/time-flags.js';
-import { SourceCommand } from '../cli/frame/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { withNamedObject } from '../cli/kubernetes/named-object.js';
 import {
   OBJECT_FLAGS,
@@ -22,11 +22,11 @@ import { SearchPrinter } from '../cli/read/search-printer.js';
 import { requireNoV2Keys } from '../cli/read/v2-keys.js';
 import { keyProgress } from '../cli/reading.js';
 import { keyOrSource, type ResolvedKeys } from '../cli/sources/key-or-source.js';
+import { LOG_FLAGS } from '../cli/sources/log-flags.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { printAnswer } from '../cli/sources/open-keys.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
-import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import type { Selection } from '../tools/decoding/object-selector.js';
 import { searchQuestion } from '../tools/read/search-question.js';
 

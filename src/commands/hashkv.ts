@@ -1,11 +1,11 @@
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { requireNoShortfall, type Shortfall } from '../base/shortfall.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { DatabaseCommand } from '../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { stateOfSource } from '../cli/files/member-state.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { argumentsOf, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
 import { namedSource } from '../cli/sources/named-source.js';
 import { UNPACK_FLAGS } from '../cli/sources/source-flags.js';

@@ -1,13 +1,13 @@
-import { findCommand, UnknownCommandError } from '../cli/frame/args/command-tree.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { quoteWords } from '../cli/frame/args/quote-words.js';
-import { BaseCommand } from '../cli/frame/bases/base-command.js';
-import { helpPage, usagePage } from '../cli/frame/catalog/help.js';
-import { ownHelpPage } from '../cli/frame/catalog/own-help.js';
-import { programTree } from '../cli/frame/catalog/program-tree.js';
-import type { ProgramName } from '../cli/frame/catalog/programs.js';
-import { textWidth } from '../cli/frame/catalog/wrap.js';
-import { wrongLineReport } from '../cli/frame/guess/advice.js';
+import { findCommand, UnknownCommandError } from '../cli/args/command-tree.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { quoteWords } from '../cli/args/quote-words.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import { helpPage, usagePage } from '../cli/catalog/help.js';
+import { ownHelpPage } from '../cli/catalog/own-help.js';
+import { programTree } from '../cli/catalog/program-tree.js';
+import type { ProgramName } from '../cli/catalog/programs.js';
+import { textWidth } from '../cli/catalog/wrap.js';
+import { wrongLineReport } from '../cli/program/guess/advice.js';
 
 /** `help [command]`: prints the same as `<command> --help`. */
 export default class Help extends BaseCommand {

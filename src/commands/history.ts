@@ -1,11 +1,11 @@
 import type { Flags, SecretText } from '../base/flags/declaration.js';
 import { splitLogin } from '../base/flags/secret-flags.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { badArguments } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { SourceCommand } from '../cli/frame/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { ActionPrinter } from '../cli/history/action-printer.js';
 import {
   HISTORY_FLAGS,

@@ -1,16 +1,16 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { requireNoShortfall } from '../base/shortfall.js';
 import { shownKey } from '../base/shown-key.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { PREFIX_SWITCH } from '../cli/args/grammar.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import {
   decodeOptions,
   PROVIDER_CONFIG_FLAG,
   requireDecrypted,
 } from '../cli/decoding/decode-flags.js';
 import { badArguments } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { PREFIX_SWITCH } from '../cli/frame/args/grammar.js';
-import { SourceCommand } from '../cli/frame/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import {
   holdersNotes,
   holdersRecords,
@@ -19,10 +19,10 @@ import {
 } from '../cli/read/holders-report.js';
 import { keyProgress } from '../cli/reading.js';
 import { requireKeyMeant } from '../cli/sources/key-or-source.js';
+import { LOG_FLAGS } from '../cli/sources/log-flags.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
-import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { findContests, participantsOf } from '../tools/read/holders.js';
 import { TimeDoubts } from '../tools/read/time-doubts.js';
 import { Completeness } from '../tools/sources/completeness.js';

@@ -1,9 +1,9 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import { singleArgument } from '../cli/args/argument-count.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments } from '../cli/exit.js';
-import { singleArgument } from '../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { OBJECT_WRITE_FLAGS } from '../cli/kubernetes/restore-flags.js';
 import { tellFileOrigin, withImportPlan } from '../cli/write/import-file.js';
 import { countsSummary, printReport, runWrite } from '../cli/write/write-keys.js';

@@ -3,6 +3,9 @@ import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { removeLeftovers } from '../base/platform/files/leftovers.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { shellWord } from '../base/shell-word.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import type { ProgramName } from '../cli/catalog/programs.js';
 import {
   DROP_IN_NAMES,
   type DropInName,
@@ -14,9 +17,6 @@ import {
   unlinkName,
 } from '../cli/drop-in-names.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { BaseCommand } from '../cli/frame/bases/base-command.js';
-import type { ProgramName } from '../cli/frame/catalog/programs.js';
 
 const FLAGS = {
   dir: valueFlag(

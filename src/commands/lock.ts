@@ -1,14 +1,14 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { formatGoMillis } from '../base/go-format.js';
 import { shownText } from '../base/shown-key.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { acquireLock, holdUntilSignal } from '../cli/etcdctl/lock/held-lock.js';
 import { runUnderLock } from '../cli/etcdctl/lock/run-under-lock.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { Section } from '../cli/frame/catalog/programs.js';
-import { ToolLogger } from '../cli/frame/terminal/tool-log.js';
 import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
+import { ToolLogger } from '../cli/terminal/tool-log.js';
 import { DEFAULT_SESSION_TTL_SECONDS } from '../client/concurrency/session.js';
 
 const FLAGS = {
@@ -54,7 +54,7 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
     const maxWaitMillis = flags.try || input.given.has('timeout') ? flags.timeout : undefined;
     // Load the code that runs programs before acquiring the lock, so that the lock is not held
     // while it loads.
-    if (words.length > 0) await import('../cli/frame/terminal/run-program.js');
+    if (words.length > 0) await import('../cli/terminal/run-program.js');
     await this.withClient('none', async (context) => {
       const ttlSeconds = this.#ttl(flags.ttl);
       const held = await acquireLock(context, { name, ttlSeconds, maxWaitMillis });

@@ -2,22 +2,22 @@ import { argumentBytes } from '../base/argument-bytes.js';
 import { keyText } from '../base/bytes.js';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { shownKey } from '../base/shown-key.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { PREFIX_SWITCH } from '../cli/args/grammar.js';
+import { momentOf, sinceFlag } from '../cli/args/time-flags.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { PREFIX_SWITCH } from '../cli/frame/args/grammar.js';
-import { momentOf, sinceFlag } from '../cli/frame/args/time-flags.js';
-import { SourceCommand } from '../cli/frame/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { RECORD_FORMATS, recordFormatOf } from '../cli/output/key-records.js';
 import { levelPrinter } from '../cli/read/level-printer.js';
 import { requireNoV2Keys } from '../cli/read/v2-keys.js';
 import { keyProgress } from '../cli/reading.js';
 import { requireKeyMeant } from '../cli/sources/key-or-source.js';
+import { LOG_FLAGS } from '../cli/sources/log-flags.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { printAnswer } from '../cli/sources/open-keys.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
-import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { levelQuestion } from '../tools/read/level-question.js';
 
 /** The default of `--limit` for a person. A script gets all entries. */

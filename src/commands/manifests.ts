@@ -1,12 +1,11 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { requireNoShortfall } from '../base/shortfall.js';
 import { withoutUrlSecrets } from '../base/url-secrets.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { SourceCommand } from '../cli/frame/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import { repeatedLine } from '../cli/frame/guess/repeated-line.js';
 import { manifestJson, manifestText } from '../cli/kubernetes/manifest-report.js';
 import { withNamedObject } from '../cli/kubernetes/named-object.js';
 import {
@@ -15,10 +14,11 @@ import {
   selectionOf,
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
+import { repeatedLine } from '../cli/program/guess/repeated-line.js';
 import { stateAt } from '../cli/sources/chosen-time.js';
+import { LOG_FLAGS } from '../cli/sources/log-flags.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
-import { LOG_FLAGS } from '../cli/wal/log-flags.js';
 import { ALL_OBJECTS } from '../tools/decoding/object-selector.js';
 import { writeManifests } from '../tools/kubernetes/manifests/write-manifests.js';
 

@@ -2,11 +2,11 @@ import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { parseGoInt } from '../base/flags/flag-values.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { compareReleases, type Release } from '../base/release.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { DatabaseCommand } from '../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import { consoleLine, ToolLogger } from '../cli/frame/terminal/tool-log.js';
+import { consoleLine, ToolLogger } from '../cli/terminal/tool-log.js';
 import { migrateDataDirectory } from '../tools/files/members/migrate.js';
 
 const FLAGS = {

@@ -1,10 +1,10 @@
+import { singleArgument } from '../cli/args/argument-count.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { memberChoice, memberIdOf } from '../cli/cluster/member-id.js';
+import type { Session } from '../cli/connection/session.js';
 import { badArguments } from '../cli/exit.js';
-import { singleArgument } from '../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { Section } from '../cli/frame/catalog/programs.js';
-import type { Session } from '../cli/frame/connection/session.js';
 import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
 import type { CallOptions } from '../client/caller.js';
 import type { Client } from '../client/client.js';

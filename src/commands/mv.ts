@@ -1,8 +1,8 @@
 import { valueFlag } from '../base/flags/declaration.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { COPY_FLAGS, copyNames, runCopy } from '../cli/write/copy-command.js';
 import { writeTarget } from '../cli/write/write-target.js';
 import { namesCluster } from '../tools/sources/endpoint-text.js';

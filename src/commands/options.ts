@@ -1,9 +1,9 @@
-import { BaseCommand } from '../cli/frame/bases/base-command.js';
-import { flagUsages } from '../cli/frame/catalog/help.js';
-import { helpFlag } from '../cli/frame/catalog/manifest.js';
-import { optionsPage } from '../cli/frame/catalog/own-help.js';
-import { PROGRAMS, type ProgramName } from '../cli/frame/catalog/programs.js';
-import { textWidth } from '../cli/frame/catalog/wrap.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import { flagUsages } from '../cli/catalog/help.js';
+import { helpFlag } from '../cli/catalog/manifest.js';
+import { optionsPage } from '../cli/catalog/own-help.js';
+import { PROGRAMS, type ProgramName } from '../cli/catalog/programs.js';
+import { textWidth } from '../cli/catalog/wrap.js';
 
 /**
  * `options`: prints the global flags, which help pages omit (etcd:

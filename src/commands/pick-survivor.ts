@@ -1,14 +1,14 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { requireNoShortfall } from '../base/shortfall.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { DatabaseCommand } from '../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { shownKey } from '../cli/output/shown-value.js';
-import { memberPlaces, WAL_DIRS_FLAG } from '../cli/salvage/member-places.js';
 import { recoverySteps, survivorAdvice, survivorTable } from '../cli/salvage/survivor-report.js';
 import { argumentsOf, COPY_NOTE, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
+import { memberPlaces, WAL_DIRS_FLAG } from '../cli/sources/member-places.js';
 import { examineSurvivors } from '../tools/replay/examination/survivors.js';
 
 const FLAGS = { ...WAL_DIRS_FLAG, ...MEMBER_FLAGS };

@@ -1,12 +1,12 @@
 import { counted } from '../base/counted.js';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { formatGoMillis } from '../base/go-format.js';
+import { noArguments } from '../cli/args/argument-count.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { standbyClient } from '../cli/cluster/standby-client.js';
 import { badArguments } from '../cli/exit.js';
-import { noArguments } from '../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { CallError } from '../client/errors.js';
 import { GrpcCode, RpcError } from '../protocol/proto/errors.js';
 import { FOLLOW_METHODS, MAX_QUIET_MILLIS } from '../protocol/proto/follow-methods.js';

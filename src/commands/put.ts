@@ -1,10 +1,10 @@
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { CONFIRM_FLAGS } from '../cli/args/grammar.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { PUT_FLAGS, PUT_USAGE, putRequest } from '../cli/etcdctl/kv/put.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { CONFIRM_FLAGS } from '../cli/frame/args/grammar.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { Section } from '../cli/frame/catalog/programs.js';
-import { LineReader } from '../cli/frame/terminal/line-reader.js';
 import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
+import { LineReader } from '../cli/terminal/line-reader.js';
 
 const FLAGS = { ...PUT_FLAGS, ...CONFIRM_FLAGS };
 

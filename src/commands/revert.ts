@@ -1,7 +1,7 @@
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import type { Session } from '../cli/connection/session.js';
 import { decodeOptions } from '../cli/decoding/decode-flags.js';
-import { SourceCommand } from '../cli/frame/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import type { Session } from '../cli/frame/connection/session.js';
 import { selectionScope } from '../cli/kubernetes/selection-flags.js';
 import type { Printer } from '../cli/output/printer.js';
 import { noticesOn } from '../cli/sources/named-source.js';

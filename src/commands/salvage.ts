@@ -1,17 +1,17 @@
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { requireNoShortfall } from '../base/shortfall.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { OfflineCommand } from '../cli/bases/offline-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import { undoneBySignals } from '../cli/frame/terminal/interruption.js';
 import { progressDisplay } from '../cli/reading.js';
-import { memberPlaces, WAL_DIRS_FLAG } from '../cli/salvage/member-places.js';
 import { salvageJson, salvageText } from '../cli/salvage/salvage-report.js';
 import { argumentsOf, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
+import { memberPlaces, WAL_DIRS_FLAG } from '../cli/sources/member-places.js';
 import { namedSource } from '../cli/sources/named-source.js';
 import { UNPACK_FLAGS } from '../cli/sources/source-flags.js';
+import { undoneBySignals } from '../cli/terminal/interruption.js';
 import { commandLine, installCommand, startCommand } from '../tools/doctor/advice.js';
 import { alarmWarnings } from '../tools/files/database/stored-alarms.js';
 import {

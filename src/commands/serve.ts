@@ -1,8 +1,8 @@
 import { createRequire } from 'node:module';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { HelpRequested } from '../cli/exit.js';
-import { BaseCommand } from '../cli/frame/bases/base-command.js';
-import type { Section } from '../cli/frame/catalog/programs.js';
-import type * as start from '../cli/frame/program/start.js';
+import type * as start from '../cli/program/start.js';
 import { exitAs, processServeHost } from '../cli/serve/serve-host.js';
 
 /**
@@ -38,7 +38,7 @@ export default class Serve extends BaseCommand {
   /**
    * Runs an ordinary server. The build puts the server's code into a separate bundle, whose
    * compiled code is cached between starts. That bundle is loaded by `start.cjs`, the built form of
-   * `cli/frame/program/start.ts`.
+   * `cli/program/start.ts`.
    */
   #serve(): Promise<never> {
     const { loadServer }: typeof start = createRequire(import.meta.url)('../cli/start.cjs');

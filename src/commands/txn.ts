@@ -1,14 +1,14 @@
 import { utf8Stream } from '../base/decode-text.js';
 import { boolFlag } from '../base/flags/declaration.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { readTxn } from '../cli/etcdctl/txn/read-txn.js';
 import { badArguments } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { Section } from '../cli/frame/catalog/programs.js';
-import { LineReader } from '../cli/frame/terminal/line-reader.js';
 import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
 import { writeOutput } from '../cli/output/output.js';
 import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
+import { LineReader } from '../cli/terminal/line-reader.js';
 
 const FLAGS = {
   interactive: boolFlag('prompt for each part of the transaction', { short: 'i' }),

@@ -1,10 +1,10 @@
 import type { Flags } from '../base/flags/declaration.js';
 import { isLatest } from '../base/recovery-target.js';
+import { EMPTY_HINT } from '../cli/args/empty-values.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments } from '../cli/exit.js';
-import { EMPTY_HINT } from '../cli/frame/args/empty-values.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { SourceCommand } from '../cli/frame/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { chosenState } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { runUndelete } from '../cli/write/run-undelete.js';

@@ -1,10 +1,10 @@
 import { printable } from '../base/go-format.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
+import { singleArgument } from '../cli/args/argument-count.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { DatabaseCommand } from '../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { singleArgument } from '../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { JsonObject } from '../cli/output/go-json.js';
 import { adviceHint, noteLines, WAL_DIR_FLAG } from '../cli/salvage/member-findings.js';
 import { verifyDatabase } from '../cli/salvage/verify-database.js';

@@ -1,6 +1,6 @@
 import { API_VERSION, BUILD_COMMIT, ETCD_VERSION, PACKAGE_VERSION } from '../base/version.js';
-import { BaseCommand } from '../cli/frame/bases/base-command.js';
-import type { ProgramName } from '../cli/frame/catalog/programs.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import type { ProgramName } from '../cli/catalog/programs.js';
 
 /**
  * `version`. When invoked as `etcdctl` or `etcdutl`, it prints the etcd version that etcdkit

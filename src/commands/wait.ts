@@ -2,13 +2,13 @@ import { argumentBytes } from '../base/argument-bytes.js';
 import { errorMessage } from '../base/errors.js';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { formatGoMillis } from '../base/go-format.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { FROM_CLUSTER_FLAG } from '../cli/args/grammar.js';
+import { meansPrefix } from '../cli/args/key-or-prefix.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { callFailure } from '../cli/connection/session.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { FROM_CLUSTER_FLAG } from '../cli/frame/args/grammar.js';
-import { meansPrefix } from '../cli/frame/args/key-or-prefix.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import { callFailure } from '../cli/frame/connection/session.js';
 import {
   healthCondition,
   type KeyState,

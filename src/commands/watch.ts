@@ -1,3 +1,8 @@
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { FROM_CLUSTER_FLAG } from '../cli/args/grammar.js';
+import { momentOf, requireAtMostOne, timeFlag } from '../cli/args/time-flags.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import {
   WATCH_FLAGS,
   WATCH_VARIABLES,
@@ -9,11 +14,6 @@ import {
 import { watchInteractively } from '../cli/etcdctl/watch/interactive.js';
 import { showWatch } from '../cli/etcdctl/watch/show.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { FROM_CLUSTER_FLAG } from '../cli/frame/args/grammar.js';
-import { momentOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
-import type { Section } from '../cli/frame/catalog/programs.js';
 import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
 import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
 

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import type { BaseCommand } from '../../src/cli/frame/bases/base-command.js';
+import type { BaseCommand } from '../../src/cli/bases/base-command.js';
 import { runCommand } from '../support/run-command.js';
 
 type Command = typeof BaseCommand;

@@ -1,10 +1,10 @@
 import { readdirSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { Flags } from '../../src/base/flags/declaration.js';
-import { parseArguments } from '../../src/cli/frame/args/flag-set.js';
-import type { BaseCommand } from '../../src/cli/frame/bases/base-command.js';
+import { parseArguments } from '../../src/cli/args/flag-set.js';
+import type { BaseCommand } from '../../src/cli/bases/base-command.js';
 import { readOnlyCommand } from '../../src/cli/serve/read-only/serve-read-only.js';
-import { sourceAndIndex } from '../../src/cli/wal/log-flags.js';
+import { sourceAndIndex } from '../../src/cli/sources/log-flags.js';
 import { chosenRevisions, REVISION_FLAGS } from '../../src/cli/wal/revision-range.js';
 import WalFollow from '../../src/commands/wal/follow.js';
 import WalReplay from '../../src/commands/wal/replay.js';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { rootCertificates } from 'node:tls';
 import { afterAll, describe, expect, it } from 'vitest';
-import { runCommandLine } from '../../src/cli/frame/program/main.js';
+import { runCommandLine } from '../../src/cli/program/main.js';
 import Inspect from '../../src/commands/cert/inspect.js';
 import { readNamed } from '../../src/protocol/tls/server/certificate-source.js';
 import { startEtcd } from '../../src/testing.js';

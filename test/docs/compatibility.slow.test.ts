@@ -7,8 +7,8 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readManifest } from '../../src/cli/frame/catalog/manifest.js';
-import { commandWords } from '../../src/cli/frame/catalog/program-tree.js';
+import { readManifest } from '../../src/cli/catalog/manifest.js';
+import { commandWords } from '../../src/cli/catalog/program-tree.js';
 import { Client } from '../../src/client/client.js';
 import { PutRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { METHODS_BY_PATH, type RpcKind } from '../../src/protocol/proto/services.js';

@@ -1,7 +1,7 @@
 import { describe, expect, inject, it } from 'vitest';
 import { commandReference } from '../../scripts/docs/command-reference.js';
 import { serverReference } from '../../scripts/docs/server-reference.js';
-import { readManifest } from '../../src/cli/frame/catalog/manifest.js';
+import { readManifest } from '../../src/cli/catalog/manifest.js';
 import { readDocument } from './markdown.js';
 
 describe('the reference is current (if not, run `npm run docs`)', () => {

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import * as plugin from '../../src/cli/frame/program/plugin-exports.js';
+import * as plugin from '../../src/cli/program/plugin-exports.js';
 import * as library from '../../src/index.js';
 import * as testing from '../../src/testing.js';
 import * as tools from '../../src/tools.js';

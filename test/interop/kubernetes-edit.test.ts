@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { splitLine } from '../../src/cli/frame/batch/split-line.js';
+import { splitLine } from '../../src/cli/program/batch/split-line.js';
 import Doctor from '../../src/commands/doctor.js';
 import Edit from '../../src/commands/edit.js';
 import Get from '../../src/commands/get.js';

@@ -175,6 +175,37 @@ export const TOOL_FOLDERS: readonly string[] = [
   'library',
 ];
 
+/**
+ * The layers of `src/cli` with their folders and files, lowest first. A file may import from its own
+ * folder and from all that is listed before it.
+ */
+export const CLI_LAYERS: Readonly<Record<string, readonly string[]>> = {
+  failures: ['exit.ts', 'file-failure.ts'],
+  'arguments and terminal': ['args', 'terminal'],
+  'decoding and output': ['decoding', 'kubernetes', 'output', 'reading.ts'],
+  catalog: ['catalog'],
+  'connection, files and sources': ['connection', 'files', 'sources'],
+  serve: ['serve'],
+  bases: ['bases'],
+  'families of commands': [
+    'etcdctl',
+    'read',
+    'write',
+    'cluster',
+    'wal',
+    'history',
+    'salvage',
+    'backup',
+    'doctor',
+    'exec',
+    'conformance',
+    'top',
+    'ui',
+    'drop-in-names.ts',
+  ],
+  program: ['program'],
+};
+
 /** The only files of `src/tools/backup` that other folders import. See docs/ARCHITECTURE.md. */
 export const BACKUP_ENTRY_FILES: readonly string[] = [
   'making/back-up.ts',

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import {
   BACKUP_ENTRY_FILES,
+  CLI_LAYERS,
   FOLDER_IMPORTS,
   folderOf,
   PART_IMPORTS,
@@ -14,6 +15,7 @@ import {
   importCycles,
   loadedFiles,
   type SourceFile,
+  siblingImports,
   sourceFiles,
 } from './sources.js';
 
@@ -146,17 +148,30 @@ describe('the source files', () => {
     expect(wrong).toEqual([]);
   });
 
-  it('of tools/ import from no higher folder of it', () => {
-    const folderInTools = (path: string): string => /^src\/tools\/([^/]+)/.exec(path)?.[1] ?? '';
-    const rank = (path: string): number => TOOL_FOLDERS.indexOf(folderInTools(path));
-    const tools = files.filter((file) => isBelow(file, ['src/tools/']));
-    expect(new Set(tools.map(({ path }) => folderInTools(path)))).toEqual(new Set(TOOL_FOLDERS));
-    const upward = tools.flatMap(({ path, imports }) =>
+  it.each([
+    ['src/tools/', TOOL_FOLDERS],
+    ['src/cli/', Object.values(CLI_LAYERS).flat()],
+  ])('of %s import from no higher part of it', (folder, parts) => {
+    const partIn = (path: string): string =>
+      path.startsWith(folder) ? (path.slice(folder.length).split('/')[0] ?? '') : '';
+    const rank = (path: string): number => parts.indexOf(partIn(path));
+    const own = files.filter((file) => isBelow(file, [folder]));
+    expect(new Set(own.map(({ path }) => partIn(path)))).toEqual(new Set(parts));
+    const upward = own.flatMap(({ path, imports }) =>
       imports
         .filter(({ target }) => rank(target) > rank(path))
         .map(({ target }) => `${path} imports ${target}`),
     );
     expect(upward).toEqual([]);
+  });
+
+  it('of cli/ have the layers that docs/ARCHITECTURE.md states', () => {
+    const page = readFileSync('docs/ARCHITECTURE.md', 'utf8');
+    const section = page.split('\n## ').find((text) => text.startsWith('The layers of')) ?? '';
+    const stated = [...section.matchAll(/^\| ([^|]+) \| (`[^|]+) \|/gm)].map(
+      ([, layer, parts = '']) => [layer, parts.match(/[\w.-]+/g)],
+    );
+    expect(stated).toEqual(Object.entries(CLI_LAYERS));
   });
 
   it('outside tools/backup import only its entry files', () => {
@@ -222,6 +237,10 @@ describe('the source files', () => {
 
   it('have no import cycles, not even through type imports', () => {
     expect(importCycles(fileImports(files))).toEqual([]);
+  });
+
+  it('have no import cycles between the files and subfolders of any folder', () => {
+    expect(importCycles(siblingImports(files))).toEqual([]);
   });
 
   it('have no import cycles between folders', () => {

@@ -121,6 +121,26 @@ export function folderImports(files: readonly SourceFile[]): Map<string, Set<str
   return folders;
 }
 
+/**
+ * Returns the imports between the entries of each folder, at every depth. An entry is a file, or a
+ * subfolder with all that is below it: an import of `a/c/y.ts` by `a/b/x.ts` is one of `a/c` by `a/b`.
+ */
+export function siblingImports(files: readonly SourceFile[]): Map<string, Set<string>> {
+  const siblings = new Map<string, Set<string>>();
+  for (const [path, targets] of fileImports(files)) {
+    for (const target of targets) {
+      const [from, to] = [path.split('/'), target.split('/')];
+      const depth = from.findIndex((name, at) => name !== to[at]) + 1;
+      const entry = from.slice(0, depth).join('/');
+      siblings.set(
+        entry,
+        (siblings.get(entry) ?? new Set<string>()).add(to.slice(0, depth).join('/')),
+      );
+    }
+  }
+  return siblings;
+}
+
 /** Finds cycles in a graph of imports. Each result lists the nodes of one cycle in order. */
 export function importCycles(imports: ReadonlyMap<string, ReadonlySet<string>>): string[][] {
   const state = new Map<string, 'open' | 'done'>();

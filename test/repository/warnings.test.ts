@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { sourceFiles } from './sources.js';
 import { BACKUP_WARNINGS } from './warnings/backups.js';
 import { CLUSTER_WARNINGS } from './warnings/cluster.js';
+import { COMMAND_LINE_WARNINGS } from './warnings/command-line.js';
 import { FILE_WARNINGS } from './warnings/files.js';
-import { FRAME_WARNINGS } from './warnings/frame.js';
 import { READ_WARNINGS } from './warnings/reading.js';
 import { RESTORE_WARNINGS } from './warnings/restores.js';
 import { WRITE_WARNINGS } from './warnings/writing.js';
@@ -18,7 +18,7 @@ const REASONS = {
   ...BACKUP_WARNINGS,
   ...CLUSTER_WARNINGS,
   ...FILE_WARNINGS,
-  ...FRAME_WARNINGS,
+  ...COMMAND_LINE_WARNINGS,
   ...READ_WARNINGS,
   ...RESTORE_WARNINGS,
   ...WRITE_WARNINGS,

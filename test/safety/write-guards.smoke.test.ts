@@ -3,7 +3,7 @@
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { ReadOnlyGuard } from '../../src/cli/frame/connection/read-only-guard.js';
+import { ReadOnlyGuard } from '../../src/cli/connection/read-only-guard.js';
 import { operation } from '../../src/client/transactions.js';
 import { FOLLOW_METHODS } from '../../src/protocol/proto/follow-methods.js';
 import { METHODS_BY_PATH } from '../../src/protocol/proto/services.js';

@@ -1,4 +1,4 @@
-import { parseArguments } from '../../src/cli/frame/args/flag-set.js';
+import { parseArguments } from '../../src/cli/args/flag-set.js';
 import { Client } from '../../src/client/client.js';
 import GrpcProxyStart from '../../src/commands/grpc-proxy/start.js';
 import { type GrpcProxy, startGrpcProxy } from '../../src/server/proxy/grpc-proxy.js';

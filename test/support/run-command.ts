@@ -1,11 +1,11 @@
 import { Readable } from 'node:stream';
-import { findCommand } from '../../src/cli/frame/args/command-tree.js';
-import type { BaseCommand, Invocation } from '../../src/cli/frame/bases/base-command.js';
-import { readManifest } from '../../src/cli/frame/catalog/manifest.js';
-import { programTree } from '../../src/cli/frame/catalog/program-tree.js';
-import type { ProgramName } from '../../src/cli/frame/catalog/programs.js';
-import { type Dispatcher, runCommandLine } from '../../src/cli/frame/program/main.js';
-import { reportFailure } from '../../src/cli/frame/terminal/failure-report.js';
+import { findCommand } from '../../src/cli/args/command-tree.js';
+import type { BaseCommand, Invocation } from '../../src/cli/bases/base-command.js';
+import { readManifest } from '../../src/cli/catalog/manifest.js';
+import { programTree } from '../../src/cli/catalog/program-tree.js';
+import type { ProgramName } from '../../src/cli/catalog/programs.js';
+import { type Dispatcher, runCommandLine } from '../../src/cli/program/main.js';
+import { reportFailure } from '../../src/cli/terminal/failure-report.js';
 
 type CommandClass = new (
   argv: readonly string[],

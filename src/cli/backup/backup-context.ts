@@ -6,10 +6,10 @@ import { KUBEADM_MANIFESTS } from '../../tools/pods/node-layout.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
 import { isBackupName } from '../../tools/stores/file-names.js';
 import { isAmongStores, splitBackupName } from '../../tools/stores/locations.js';
+import type { ParsedArguments } from '../args/flag-set.js';
+import type { Context } from '../connection/contexts-file.js';
 import { badArguments } from '../exit.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
-import type { Context } from '../frame/connection/contexts-file.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /*
  * The backup commands take the store and its key from a context, unless the command line names
@@ -29,7 +29,7 @@ export async function contextOf(
     ? String(flags.context)
     : clusters.map((each) => contextNameIn(String(each))).find(Boolean);
   if (name === undefined) return {};
-  const { ContextsFile } = await import('../frame/connection/contexts-file.js');
+  const { ContextsFile } = await import('../connection/contexts-file.js');
   return new ContextsFile({ values: flags, given }, environment).get(name);
 }
 

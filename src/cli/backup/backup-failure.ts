@@ -1,7 +1,7 @@
 import { RpcError } from '../../protocol/proto/errors.js';
 import { backupError } from '../../tools/backup/backup-error.js';
+import { callFailure } from '../connection/session.js';
 import { ExitCode, toolFailure } from '../exit.js';
-import { callFailure } from '../frame/connection/session.js';
 
 /**
  * Turns a backup error into the failure that ends the command. The exit codes are documented in

@@ -7,7 +7,7 @@ import { shownText } from '../../base/shown-key.js';
 import type { BackupCheck } from '../../tools/backup/restore/check-backups.js';
 import { expiryText, renewalCommands } from '../../tools/nodes/certificate-dates.js';
 import type { Readiness } from '../../tools/nodes/readiness.js';
-import { wrap } from '../frame/catalog/wrap.js';
+import { wrap } from '../catalog/wrap.js';
 
 /* What `backup verify --drill` says about the nodes of a control plane. */
 

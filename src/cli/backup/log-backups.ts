@@ -5,10 +5,10 @@ import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import type { DecryptionKeys } from '../../tools/encryption/encryption-keys.js';
 import type { LogBackups } from '../../tools/read/backup-times.js';
 import { needsUnpacking } from '../../tools/sources/open/source-kind.js';
+import type { ParsedArguments } from '../args/flag-set.js';
 import { badArguments } from '../exit.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import { decryptionKeysOf } from '../sources/key-flags.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { contextOf, keyFilesOf } from './backup-context.js';
 
 interface LogSources {

@@ -1,11 +1,11 @@
 import type { RestoreDestination } from '../../tools/backup/restore/restore.js';
 import type { RestoreRequest } from '../../tools/backup/restore/restore-backup.js';
+import { givenFlags } from '../args/flag-set.js';
+import { memberOf } from '../bases/restore-command.js';
+import type { Context } from '../connection/contexts-file.js';
+import { THIS_NODE } from '../connection/static-pod.js';
 import { badArguments } from '../exit.js';
-import { givenFlags } from '../frame/args/flag-set.js';
-import { memberOf } from '../frame/bases/restore-command.js';
-import type { Context } from '../frame/connection/contexts-file.js';
-import { THIS_NODE } from '../frame/connection/static-pod.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { staticPodsOf } from './backup-context.js';
 import { dataTargetOf, type Input } from './restore-flags.js';
 import { keyFlagsOf } from './restore-words.js';

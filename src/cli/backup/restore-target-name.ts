@@ -2,10 +2,10 @@ import type { Flags } from '../../base/flags/declaration.js';
 import { isPresent } from '../../base/platform/files/path-kinds.js';
 import { shellWord } from '../../base/shell-word.js';
 import { isIpAddress } from '../../protocol/net/address.js';
+import type { ParsedArguments } from '../args/flag-set.js';
+import type { Context } from '../connection/contexts-file.js';
 import { badArguments } from '../exit.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
-import type { Context } from '../frame/connection/contexts-file.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /*
  * `backup restore --to` takes a new directory or a running cluster. A context's name without
@@ -24,7 +24,7 @@ export async function requireDirectoryName(
 ): Promise<void> {
   const to = String(input.flags.to);
   if (to === '' || to === '-' || /[/\\]/.test(to) || isPresent(to)) return;
-  const { usableContexts } = await import('../frame/connection/contexts-file.js');
+  const { usableContexts } = await import('../connection/contexts-file.js');
   const contexts = await usableContexts(input, terminal);
   const isHost =
     isIpAddress(to) ||

@@ -1,6 +1,6 @@
 import { repeatedWords } from '../../base/flags/secret-flags.js';
 import type { RestoreWords } from '../../base/recovery-target.js';
-import { GLOBAL_FLAGS } from '../frame/catalog/global-flags.js';
+import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
 import type { UnpackFlags } from '../sources/source-flags.js';
 
 /**

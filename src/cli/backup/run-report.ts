@@ -5,8 +5,8 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { BackupCaller, BackupEvent } from '../../tools/backup/making/back-up.js';
 import type { BackupStore } from '../../tools/stores/store.js';
 import { CommandFailure } from '../exit.js';
-import { ProgressLine } from '../frame/terminal/progress-line.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import { ProgressLine } from '../terminal/progress-line.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { backupFailure } from './backup-failure.js';
 
 /* What `backup run` and `backup follow` print about their full backups. */

@@ -5,7 +5,7 @@ import { withWholeFile } from '../../base/platform/files/whole-file.js';
 import { shellWord } from '../../base/shell-word.js';
 import type { SnapshotDestination } from '../../tools/backup/restore/restore.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /** Where `backup restore` writes a snapshot: a new file, a pipe, or standard output. */
 interface SnapshotOutput extends SnapshotDestination {

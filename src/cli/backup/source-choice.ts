@@ -7,8 +7,8 @@ import {
   type SnapshotSource,
 } from '../../tools/files/snapshots/snapshot-source.js';
 import { withSnapshotHint } from '../cluster/snapshot-refusal.js';
+import { callFailure, type Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { callFailure, type Session } from '../frame/connection/session.js';
 
 /*
  * Chooses the member that `backup run` and `backup follow` take a snapshot from.

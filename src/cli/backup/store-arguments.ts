@@ -4,7 +4,7 @@ import { backupError } from '../../tools/backup/backup-error.js';
 import { isBackupName } from '../../tools/stores/file-names.js';
 import { locationIn } from '../../tools/stores/locations.js';
 import { badArguments } from '../exit.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /*
  * How the backup commands name a store and the backups in it. The store is an argument or the value

@@ -2,8 +2,8 @@ import { counted } from '../../base/counted.js';
 import { coloursFor } from '../../base/platform/colours.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { BackupCheck } from '../../tools/backup/restore/check-backups.js';
-import { textWidth } from '../frame/catalog/wrap.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import { textWidth } from '../catalog/wrap.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { drillScreen, isNodeCheck, nodeAdvice, nodeNotes, readinessJson } from './drill-report.js';
 
 interface ReportOptions {

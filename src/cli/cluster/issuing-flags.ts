@@ -1,7 +1,7 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import type { AuthorityFiles, IssuingOptions } from '../../tools/cluster/certificates/authority.js';
+import type { ParsedArguments } from '../args/flag-set.js';
 import { badArguments } from '../exit.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
 
 /** The longest period of validity of a certificate: a hundred years. */
 const MAX_DAYS = 36_500;

@@ -4,9 +4,9 @@ import { quoteGo } from '../../base/go-format.js';
 import { shownText } from '../../base/shown-key.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
+import { singleArgument } from '../args/argument-count.js';
+import type { ProgramName } from '../catalog/programs.js';
 import { badArguments } from '../exit.js';
-import { singleArgument } from '../frame/args/argument-count.js';
-import type { ProgramName } from '../frame/catalog/programs.js';
 
 /** A member's id, or its name. */
 export type MemberChoice = bigint | string;

@@ -1,7 +1,7 @@
 import { boolFlag, type Flags, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { EMPTY_HINT } from '../args/empty-values.js';
+import type { ParsedArguments } from '../args/flag-set.js';
 import { badArguments } from '../exit.js';
-import { EMPTY_HINT } from '../frame/args/empty-values.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
 
 /** The flags that etcdkit adds to `make-mirror`. */
 export const TRACKING_FLAGS = {

@@ -2,8 +2,8 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { pause } from '../../base/platform/time/pause.js';
 import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { RpcDefinition } from '../../protocol/proto/rpc-definition.js';
+import { callFailure, type Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { callFailure, type Session } from '../frame/connection/session.js';
 
 /*
  * The connection of `promote` and `delete-moved` to a standby: a cluster whose members run with

@@ -19,7 +19,7 @@ import {
   verifyMirror,
 } from '../../tools/cluster/mirror/verify-mirror.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import type { TrackingFlags } from './mirror-flags.js';
 
 /*

@@ -11,8 +11,8 @@ import {
   ownConnection,
 } from '../../tools/doctor/own-connection.js';
 import type { SettingsFacts } from '../../tools/doctor/start-facts.js';
-import type { Session } from '../frame/connection/session.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Session } from '../connection/session.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { connectionFlags } from '../write/undo-command.js';
 
 /** The flags that take the connection from the manifest of a static pod. */

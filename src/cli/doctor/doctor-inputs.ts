@@ -17,13 +17,13 @@ import type { DirectoryFacts } from '../../tools/doctor/facts.js';
 import type { TimeRange } from '../../tools/doctor/slowness-facts.js';
 import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
+import type { ParsedArguments } from '../args/flag-set.js';
+import { plainEndpoint } from '../connection/target-endpoints.js';
 import type { CommandFailure } from '../exit.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
-import { plainEndpoint } from '../frame/connection/target-endpoints.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
 import { withProgress } from '../reading.js';
 import { LOCATIONS } from '../sources/source-flags.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { readNamedSettings } from './doctor-settings.js';
 
 /** The flags for a member that does not start. */

@@ -12,9 +12,9 @@ import {
 } from '../../tools/doctor/collect/settings/read-settings.js';
 import { type AtRestConfig, readAtRestConfig } from '../../tools/nodes/at-rest-keys.js';
 import { KUBEADM_MANIFESTS, storageSettingsIn } from '../../tools/pods/node-layout.js';
+import { manifestsAt, THIS_NODE } from '../connection/static-pod.js';
 import { CommandFailure, ExitCode, toolFailure } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
-import { manifestsAt, THIS_NODE } from '../frame/connection/static-pod.js';
 
 const KINDS_OF_FILES =
   "--settings takes a pod, a systemd unit, a Compose file, the output of `docker compose config` or `docker inspect`, etcd's configuration file, or a file of ETCD_* variables; on k3s and RKE2, use --static-pod /var/lib/rancher/k3s or /var/lib/rancher/rke2";

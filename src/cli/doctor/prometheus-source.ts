@@ -9,10 +9,10 @@ import type { PrometheusAccess } from '../../tools/doctor/prometheus/api.js';
 import type { PrometheusSource } from '../../tools/doctor/prometheus/history.js';
 import { parseSelector } from '../../tools/doctor/prometheus/selector.js';
 import type { TimeRange } from '../../tools/doctor/slowness-facts.js';
+import { requireAtMostOne } from '../args/time-flags.js';
+import type { Context } from '../connection/contexts-file.js';
 import { badArguments } from '../exit.js';
-import { requireAtMostOne } from '../frame/args/time-flags.js';
-import type { Context } from '../frame/connection/contexts-file.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { parsePrometheusUrl } from './prometheus-flags.js';
 
 /** A query over a week takes far longer than a request to etcd. */

@@ -5,7 +5,7 @@
 
 import { constants } from 'node:os';
 import { CommandFailure } from '../exit.js';
-import type { ProgramFailure } from '../frame/terminal/run-program.js';
+import type { ProgramFailure } from '../terminal/run-program.js';
 
 /** A shell reports 127 for a missing program, and 128 + N if signal N killed the program. */
 const EXIT_MISSING = 127;

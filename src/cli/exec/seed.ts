@@ -8,7 +8,7 @@ import { readBytes } from '../../base/platform/files/whole-file.js';
 import type { EtcdServer } from '../../server/server.js';
 import { needsUnpacking } from '../../tools/sources/open/source-kind.js';
 import { fileFailure } from '../file-failure.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { seedKeys } from '../write/import-file.js';
 
 /**

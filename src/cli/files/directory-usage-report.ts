@@ -7,7 +7,7 @@ import type {
   FileGroup,
   FileKind,
 } from '../../tools/files/members/directory-usage.js';
-import { fillLines } from '../frame/catalog/wrap.js';
+import { fillLines } from '../catalog/wrap.js';
 
 /* Formats what takes the space in a data directory, which `data du` shows on a terminal. */
 

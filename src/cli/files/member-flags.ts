@@ -1,5 +1,5 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
+import type { ParsedArguments } from '../args/flag-set.js';
 
 const LOCAL_PEER = 'http://localhost:2380';
 

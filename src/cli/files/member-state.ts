@@ -1,7 +1,7 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { type MemberState, memberState } from '../../tools/replay/latest/member-state.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
-import type { ProgramName } from '../frame/catalog/programs.js';
+import type { ProgramName } from '../catalog/programs.js';
 
 /**
  * Returns a source as one database, for a command that reads the whole file. A data directory gets

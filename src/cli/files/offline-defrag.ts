@@ -4,9 +4,9 @@ import { FileLockError } from '../../base/platform/locks/file-lock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { defragmentDataDirectory, memberDatabase } from '../../tools/files/members/defragment.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { ProgressLine } from '../frame/terminal/progress-line.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
-import { consoleLine, ToolLogger } from '../frame/terminal/tool-log.js';
+import { ProgressLine } from '../terminal/progress-line.js';
+import type { Terminal } from '../terminal/terminal.js';
+import { consoleLine, ToolLogger } from '../terminal/tool-log.js';
 
 /** If etcdutl cannot lock the database, it panics, and a Go program that panics exits with 2. */
 const EXIT_LOCKED = 2;

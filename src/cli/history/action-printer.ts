@@ -19,12 +19,12 @@ import {
 import type { ActionsSummary, ListedAction } from '../../tools/write/actions/actions-question.js';
 import { OBSTACLES } from '../../tools/write/actions/taken-back.js';
 import { joinedRuns } from '../../tools/write/touched-keys.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import { keyFields, type RecordFormat, recordText } from '../output/key-records.js';
 import { writeOutput } from '../output/output.js';
 import { changeLines, type LineStyle, lineStyle, takeBackCommand } from '../read/action-lines.js';
 import { DayClock, summaryMembers } from '../read/change-lines.js';
 import type { AnswerPrinter } from '../sources/open-keys.js';
+import type { Terminal } from '../terminal/terminal.js';
 import type { HistoryPrinter } from './history-printer.js';
 
 /** An action has at most this many lines for its changes. */

@@ -2,23 +2,23 @@ import { boolFlag, type ValueType, valueFlag } from '../../base/flags/declaratio
 import { parseFlagValue } from '../../base/flags/flag-values.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import type { SourceRange } from '../../tools/sources/source.js';
-import { DECODE_FLAGS, MANAGED_FIELDS_FLAG } from '../decoding/decode-flags.js';
-import { keyRange } from '../etcdctl/kv/key-range.js';
-import { badArguments } from '../exit.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
-import { meansPrefix } from '../frame/args/key-or-prefix.js';
+import type { ParsedArguments } from '../args/flag-set.js';
+import { meansPrefix } from '../args/key-or-prefix.js';
+import { keyRange } from '../args/key-range.js';
 import {
   type Period,
   periodOf,
   requireAtMostOne,
   sinceFlag,
   timeFlag,
-} from '../frame/args/time-flags.js';
+} from '../args/time-flags.js';
+import { DECODE_FLAGS, MANAGED_FIELDS_FLAG } from '../decoding/decode-flags.js';
+import { badArguments } from '../exit.js';
 import { withNamedObject } from '../kubernetes/named-object.js';
 import { OBJECT_FLAGS, selectionOf } from '../kubernetes/selection-flags.js';
+import { LOG_FLAGS } from '../sources/log-flags.js';
 import { type ChosenState, chosenState, FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
 import { sourceNames } from '../sources/state-request.js';
-import { LOG_FLAGS } from '../wal/log-flags.js';
 import { revisionRange } from '../wal/revision-range.js';
 
 /*

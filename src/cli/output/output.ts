@@ -1,4 +1,4 @@
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /**
  * The output of a command, as a sequence of parts. Each part is produced only when the one before

@@ -43,7 +43,7 @@ import type {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { SnapshotSummary } from '../../tools/files/snapshots/snapshot-status.js';
 import type { LeaseTimes } from '../../tools/read/cluster-state/cluster-state.js';
-import type { KeyRange } from '../etcdctl/kv/key-range.js';
+import type { KeyRange } from '../args/key-range.js';
 import type { Access, AccessDecision } from './access-decision.js';
 import { joined, type Output } from './output.js';
 import type { OutputFormat } from './output-format.js';

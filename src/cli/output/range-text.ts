@@ -1,6 +1,6 @@
 import { quoteGo } from '../../base/go-format.js';
 import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
-import type { KeyRange } from '../etcdctl/kv/key-range.js';
+import type { KeyRange } from '../args/key-range.js';
 
 /**
  * Describes the keys that a permission covers, for the output of `auth can-i` and `role

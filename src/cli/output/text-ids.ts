@@ -3,7 +3,7 @@
  * `jq` and JavaScript round such numbers, so `-w jsonl` has the same lines with ids as strings.
  */
 
-import { type Terminal, withErrorOutput } from '../frame/terminal/terminal.js';
+import { type Terminal, withErrorOutput } from '../terminal/terminal.js';
 import { hexId, leaseId } from './go-text.js';
 
 /** The ids of leases, members and clusters. Commands take them in hexadecimal. */

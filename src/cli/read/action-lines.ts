@@ -10,9 +10,9 @@ import { shownKey, shownText } from '../../base/shown-key.js';
 import { namespaceOf, type ObjectName } from '../../tools/decoding/object-name.js';
 import { type ActionChange, runsText } from '../../tools/write/actions/action.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import { factWords } from '../output/fact-words.js';
 import { textWidth } from '../output/text-width.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { CONTINUATION, filledLines } from './change-lines.js';
 import { type ChangedFields, fieldsText, fittedFields } from './fields-text.js';
 

@@ -3,13 +3,13 @@ import { type Colours, coloursFor } from '../../base/platform/colours.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import type { MarkedKeyValue } from '../../tools/decoding/secret-value.js';
 import type { DiffSummary, MarkedDifference } from '../../tools/read/diff-question.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import { contentDiff } from '../output/change-text.js';
 import { leaseId } from '../output/go-text.js';
 import { keyFields, type RecordFormat, recordFields, recordText } from '../output/key-records.js';
 import { mapped, writeOutput } from '../output/output.js';
 import { type ShownOptions, shownKey } from '../output/shown-value.js';
 import type { AnswerPrinter } from '../sources/open-keys.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 interface DiffPrinterOptions {
   readonly terminal: Terminal;

@@ -9,9 +9,9 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { memberFormOf } from '../../tools/sources/open/member-form.js';
 import { needsUnpacking } from '../../tools/sources/open/source-kind.js';
 import { isMoment } from '../../tools/sources/time/moment.js';
+import { periodOf } from '../args/time-flags.js';
 import { badArguments } from '../exit.js';
-import { periodOf } from '../frame/args/time-flags.js';
-import { memberPlaces } from '../salvage/member-places.js';
+import { memberPlaces } from '../sources/member-places.js';
 import { type ChosenState, chosenState, type StateFlags } from '../sources/source-flags.js';
 
 /** Matches a revision, which may follow the name of a source: `backup.db@17`. */

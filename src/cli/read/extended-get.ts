@@ -8,11 +8,11 @@ import {
   type RangeServer,
   rangeQuestion,
 } from '../../tools/read/range-question.js';
+import type { ParsedArguments } from '../args/flag-set.js';
+import { type Period, periodOf, requireAtMostOne } from '../args/time-flags.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
 import { type GET_FLAGS, rangeRequest } from '../etcdctl/kv/get.js';
 import { badArguments } from '../exit.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
-import { type Period, periodOf, requireAtMostOne } from '../frame/args/time-flags.js';
 import { withNamedObject } from '../kubernetes/named-object.js';
 import { requireDecided, selectionOf, selectionScope } from '../kubernetes/selection-flags.js';
 import { noticesOn } from '../sources/named-source.js';

@@ -1,7 +1,7 @@
-import { sinceFlag, timeFlag } from '../frame/args/time-flags.js';
+import { sinceFlag, timeFlag } from '../args/time-flags.js';
 import { OBJECT_FLAGS } from '../kubernetes/object-flags.js';
+import { LOG_FLAGS } from '../sources/log-flags.js';
 import { FROM_FLAG, TIMELINE_FLAG, UNPACK_FLAGS } from '../sources/source-flags.js';
-import { LOG_FLAGS } from '../wal/log-flags.js';
 
 /** The flags of `get` that `etcdctl` does not have. */
 export const OWN_GET_FLAGS = {

@@ -2,9 +2,9 @@ import { argumentBytes } from '../../base/argument-bytes.js';
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { shownText } from '../../base/shown-key.js';
 import { prefixRange } from '../../tools/sources/source.js';
-import type { Session } from '../frame/connection/session.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Session } from '../connection/session.js';
 import { neitherFileNorKey, type ResolvedKeys } from '../sources/key-or-source.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /**
  * Keeps a mistyped path from passing for a key that does not exist. Call it before the keys are

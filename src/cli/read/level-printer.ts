@@ -5,12 +5,12 @@ import { plainObject } from '../../base/plain-value.js';
 import { shownKey } from '../../base/shown-key.js';
 import type { LevelSummary } from '../../tools/read/level-question.js';
 import type { LevelEntry } from '../../tools/read/list-level.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import { columns } from '../output/columns.js';
 import { leaseId } from '../output/go-text.js';
 import { keyFields, type RecordFormat, recordText } from '../output/key-records.js';
 import { writeOutput } from '../output/output.js';
 import type { AnswerPrinter } from '../sources/open-keys.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 const HEADING = ['KEYS', 'SIZE', 'NAME'];
 

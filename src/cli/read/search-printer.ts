@@ -3,10 +3,10 @@ import { plainObject } from '../../base/plain-value.js';
 import { plainText, shownKey } from '../../base/shown-key.js';
 import type { SearchMatch } from '../../tools/read/search-keys.js';
 import type { SearchSummary } from '../../tools/read/search-question.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import { keyFields, type RecordFormat, recordText } from '../output/key-records.js';
 import { mapped, writeOutput } from '../output/output.js';
 import type { AnswerPrinter } from '../sources/open-keys.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 interface Layout {
   /** Whether only the keys are printed. */

@@ -4,7 +4,7 @@ import { shellWord } from '../../base/shell-word.js';
 import { requireNoShortfall } from '../../base/shortfall.js';
 import { findsV2Keys } from '../../tools/files/snapshots/v2-keys.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
-import type { Session } from '../frame/connection/session.js';
+import type { Session } from '../connection/session.js';
 import type { KeysRequest } from '../sources/open-keys.js';
 
 /**

@@ -2,9 +2,9 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { requireNoShortfall } from '../../base/shortfall.js';
 import { examineLog } from '../../tools/replay/examination/parts.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
 import { withProgress } from '../reading.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { logVerdictJson, logVerdictText } from '../wal/log-verdict.js';
 import { otherPartDamage } from './member-findings.js';
 

@@ -14,7 +14,7 @@ import { raise } from '../../base/platform/process/signals.js';
 import { SYSTEM_NAME } from '../../base/platform/process/system-name.js';
 import { BUILD_COMMIT } from '../../base/version.js';
 import type { ServeEnd, ServeHost, StopSignal } from '../../server/serve.js';
-import type { ProgramName } from '../frame/catalog/programs.js';
+import type { ProgramName } from '../catalog/programs.js';
 
 /** Signals that stop a server. */
 const SIGNALS: readonly StopSignal[] = ['SIGHUP', 'SIGINT', 'SIGTERM'];
@@ -39,7 +39,7 @@ export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
     },
     readFile: (path) => readFileSync(path),
     connectDiscovery: async (settings) =>
-      (await import('../frame/connection/discovery-store.js')).connectDiscovery(settings),
+      (await import('../connection/discovery-store.js')).connectDiscovery(settings),
     ...processNotifier(),
     stdout: (text) => void process.stdout.write(text),
     stderr: (text) => void process.stderr.write(text),

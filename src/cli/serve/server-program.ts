@@ -1,6 +1,6 @@
 import { nameProcess } from '../../base/platform/process/process-name.js';
 import { tuneRuntime } from '../../base/platform/process/tune-runtime.js';
-import type { ProgramName } from '../frame/catalog/programs.js';
+import type { ProgramName } from '../catalog/programs.js';
 import { exitAs, processServeHost } from './serve-host.js';
 
 /**

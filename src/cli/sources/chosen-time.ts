@@ -5,8 +5,8 @@ import { hasManifests } from '../../tools/sources/open/stored-history.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import type { SourceState } from '../../tools/sources/source-diff.js';
 import { chosenStateOf, type WantedState } from '../../tools/sources/time/time-report.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import { selectionScope } from '../kubernetes/selection-flags.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { noticesOn } from './named-source.js';
 import type { ChosenState } from './source-flags.js';
 

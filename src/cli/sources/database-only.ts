@@ -1,7 +1,7 @@
 import { isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /**
  * Warns if a path is the database file of a member whose WAL may have later changes. A data

@@ -8,7 +8,7 @@ import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declarati
 import type { Fs } from '../../base/platform/files/fs.js';
 import type { DecryptionKeys, EncryptionKeys } from '../../tools/encryption/encryption-keys.js';
 import { badArguments } from '../exit.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 const PASSPHRASE_VARIABLE = 'ETCDKIT_BACKUP_PASSPHRASE';
 

@@ -12,11 +12,11 @@ import { shownText } from '../../base/shown-key.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
 import { isBackupName } from '../../tools/stores/file-names.js';
+import type { ParsedArguments } from '../args/flag-set.js';
+import { type ChosenKeys, chosenKeys } from '../args/grammar.js';
+import { meansPrefix } from '../args/key-or-prefix.js';
+import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
-import { type ChosenKeys, chosenKeys } from '../frame/args/grammar.js';
-import { meansPrefix } from '../frame/args/key-or-prefix.js';
-import { GLOBAL_FLAGS } from '../frame/catalog/global-flags.js';
 
 /** Matches what is meant as a source even if no file has that name. */
 const SOURCE_NAME = /\.(db|lmdb|wal|gz|zst|age|tar|tgz|zip|etcd)\/?$|^\.\.?\/|^context:|:\/\//;

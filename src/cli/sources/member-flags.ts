@@ -1,5 +1,5 @@
 import { valueFlag } from '../../base/flags/declaration.js';
-import type { CommandLine } from '../frame/args/flag-set.js';
+import type { CommandLine } from '../args/flag-set.js';
 import { LOCATIONS, UNPACK_FLAGS } from './source-flags.js';
 
 /** Flags of the commands that only read a member's files, and take them as an argument. */

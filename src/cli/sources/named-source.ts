@@ -4,9 +4,9 @@
  */
 import type { DecryptionKeys } from '../../tools/encryption/encryption-keys.js';
 import type { SourceOptions, SourceRequest } from '../../tools/sources/open/open-source.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
 import { progressDisplay } from '../reading.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { decryptionKeysOf } from './key-flags.js';
 import type { UnpackFlags } from './source-flags.js';
 

@@ -19,12 +19,12 @@ import {
   type SourceRequest,
 } from '../../tools/sources/open/open-source.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
+import type { Session } from '../connection/session.js';
 import { addKeysOfSource, decodeOptions } from '../decoding/decode-flags.js';
-import type { Session } from '../frame/connection/session.js';
-import { failAfterShortfalls } from '../frame/terminal/failure-report.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
 import { type Progress, progressDisplay, withProgress } from '../reading.js';
+import { failAfterShortfalls } from '../terminal/failure-report.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { decryptionKeysOf } from './key-flags.js';
 
 /**

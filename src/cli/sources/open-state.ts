@@ -7,8 +7,8 @@ import type { ClusterState } from '../../tools/read/cluster-state/cluster-state.
 import { StoredState } from '../../tools/read/cluster-state/stored-state.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import { withSource } from '../../tools/sources/open/open-source.js';
-import { failAfterShortfalls } from '../frame/terminal/failure-report.js';
 import { withProgress } from '../reading.js';
+import { failAfterShortfalls } from '../terminal/failure-report.js';
 import { namedSource, noticesOn } from './named-source.js';
 import { connectedRequest, type Reader } from './open-keys.js';
 import { chosenState } from './source-flags.js';

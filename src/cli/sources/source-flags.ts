@@ -6,8 +6,8 @@
 import { type FlagValues, type ValueType, valueFlag } from '../../base/flags/declaration.js';
 import type { RecoveryTarget } from '../../base/recovery-target.js';
 import { MAX_UNPACKED_BYTES } from '../../tools/archives/refusal.js';
+import { momentOf, TIME_FORMS } from '../args/time-flags.js';
 import { badArguments } from '../exit.js';
-import { momentOf, TIME_FORMS } from '../frame/args/time-flags.js';
 import { DECRYPTION_FLAGS } from './key-flags.js';
 
 /**

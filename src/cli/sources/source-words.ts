@@ -1,4 +1,4 @@
-import { type CommandLine, givenFlags } from '../frame/args/flag-set.js';
+import { type CommandLine, givenFlags } from '../args/flag-set.js';
 import { UNPACK_FLAGS } from './source-flags.js';
 
 /**

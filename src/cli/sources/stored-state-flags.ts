@@ -1,6 +1,6 @@
 import { valueFlag } from '../../base/flags/declaration.js';
-import { TIME_FORMS } from '../frame/args/time-flags.js';
-import { LOG_FLAGS } from '../wal/log-flags.js';
+import { TIME_FORMS } from '../args/time-flags.js';
+import { LOG_FLAGS } from './log-flags.js';
 import { SOURCE_FLAGS } from './source-flags.js';
 
 /** Flags of the commands that read members, leases, alarms, users or roles. */

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
 import type { SourceKind } from '../../tools/doctor/examination/examine-source.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
-import type { CommandLine } from '../frame/args/flag-set.js';
-import { CONNECTION_FLAGS } from '../frame/catalog/global-flags.js';
-import type { Session } from '../frame/connection/session.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { CommandLine } from '../args/flag-set.js';
+import { CONNECTION_FLAGS } from '../catalog/global-flags.js';
+import type { Session } from '../connection/session.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { connectionFlags } from '../write/undo-command.js';
 import { fromFile, inCluster, type TakeBackCommands } from './take-back.js';
 

@@ -2,7 +2,7 @@ import { isEtcdError } from '../../protocol/proto/errors.js';
 import { obstaclesOf } from '../../tools/sources/abilities.js';
 import { Completeness } from '../../tools/sources/completeness.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
-import { callFailure, type Session } from '../frame/connection/session.js';
+import { callFailure, type Session } from '../connection/session.js';
 import { listActions } from './actions.js';
 import { activity } from './activity.js';
 import { Changes } from './changes.js';

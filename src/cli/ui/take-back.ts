@@ -4,7 +4,7 @@ import { shellWord } from '../../base/shell-word.js';
 import { type Action, JOINED_BY_TIME_NOTE, runsText } from '../../tools/write/actions/action.js';
 import { OBSTACLES, type Obstacle } from '../../tools/write/actions/taken-back.js';
 import { revertWords } from '../../tools/write/undo.js';
-import { meansPrefix } from '../frame/args/key-or-prefix.js';
+import { meansPrefix } from '../args/key-or-prefix.js';
 import type { Change, Span, TakeBack } from './page/api.js';
 
 /*

@@ -2,7 +2,7 @@ import { argumentBytes } from '../../base/argument-bytes.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { decodeEntryContent, type EntryContent } from '../../tools/wal/decode-entry.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { entryJson, entryRow, marksText, type ShownEntry } from './entry-rows.js';
 import { type Line, LineBatch } from './line-batch.js';
 import { StreamDecoder } from './stream-decoder.js';

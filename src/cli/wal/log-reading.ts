@@ -7,10 +7,10 @@ import type { LogReaderOptions } from '../../storage/offline/log-reader.js';
 import { MemberLog } from '../../tools/replay/outcomes/member-log.js';
 import { type LogLimits, logShortfalls } from '../../tools/wal/log-limits.js';
 import { badArguments } from '../exit.js';
-import { ProgressLine } from '../frame/terminal/progress-line.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { LOG_FLAGS } from '../sources/log-flags.js';
+import { ProgressLine } from '../terminal/progress-line.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { logFailure } from './log-failure.js';
-import type { LOG_FLAGS } from './log-flags.js';
 
 /*
  * What the `wal` commands and `dump-logs` share around reading a log: opening it, showing progress,

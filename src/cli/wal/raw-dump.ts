@@ -8,7 +8,7 @@ import { walDirectoryOf } from '../../storage/offline/log-directory.js';
 import { type LogDamage, RECORD_KINDS, scanRecords } from '../../storage/offline/scan-records.js';
 import { damageText, skippedDamage } from '../../tools/wal/log-limits.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { LineBatch } from './line-batch.js';
 import { rawJson, rawLine } from './raw-rows.js';
 

@@ -7,8 +7,8 @@ import {
   UNABRIDGED_KINDS,
   unknownKind,
 } from '../../tools/wal/entry-search.js';
+import { type ChosenKeys, prefixFlag } from '../args/grammar.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { type ChosenKeys, prefixFlag } from '../frame/args/grammar.js';
 
 /** The flags by which `wal grep` and `wal follow` select entries of a log. */
 export const SEARCH_FLAGS = {

@@ -1,7 +1,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { LineReader } from '../frame/terminal/line-reader.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import { LineReader } from '../terminal/line-reader.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /** The decoder's stderr is collected until it has this many characters; the rest is dropped. */
 const MAX_STDERR = 1 << 16;

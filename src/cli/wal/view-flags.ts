@@ -1,9 +1,9 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import type { CommandLine } from '../args/flag-set.js';
+import { requireAtMostOne } from '../args/time-flags.js';
 import { badArguments } from '../exit.js';
-import type { CommandLine } from '../frame/args/flag-set.js';
-import { requireAtMostOne } from '../frame/args/time-flags.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /** The flags that choose between one readable line for each entry, and the whole entries. */
 export const VIEW_FLAGS = {

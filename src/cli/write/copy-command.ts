@@ -3,11 +3,11 @@ import { boolFlag, type Flags } from '../../base/flags/declaration.js';
 import { shownKey } from '../../base/shown-key.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
 import { type CopyOptions, planCopy } from '../../tools/write/copy-keys.js';
+import type { ParsedArguments } from '../args/flag-set.js';
+import { meansPrefix } from '../args/key-or-prefix.js';
 import { badArguments } from '../exit.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
-import { meansPrefix } from '../frame/args/key-or-prefix.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import { keyProgress } from '../reading.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { lineOfReading } from './other-reading.js';
 import { grantedLine, keyCount, printReport, runWrite } from './write-keys.js';
 import { WRITE_FLAGS, type WriteTarget } from './write-target.js';
@@ -98,7 +98,7 @@ async function isContextName(
   terminal: Terminal,
 ): Promise<boolean> {
   if (!from.includes('/') || to.includes('/')) return false;
-  const { usableContexts } = await import('../frame/connection/contexts-file.js');
+  const { usableContexts } = await import('../connection/contexts-file.js');
   return (await usableContexts(input, terminal)).has(to);
 }
 

@@ -2,9 +2,9 @@ import { counted } from '../../base/counted.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import type { DeleteRangeRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import { JsonObject, jsonBytes } from '../output/go-json.js';
 import { shownKey } from '../output/shown-value.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { checkOneWrite } from './unchecked.js';
 
 const SAMPLE_KEYS = 10;

@@ -6,8 +6,8 @@ import { shownKey } from '../../base/shown-key.js';
 import type { NamespaceDeletion } from '../../tools/decoding/namespace-life.js';
 import type { HistorySummary } from '../../tools/read/history-question.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
+import { givenFlags, type ParsedArguments } from '../args/flag-set.js';
 import { PROVIDER_CONFIG_FLAG } from '../decoding/decode-flags.js';
-import { givenFlags, type ParsedArguments } from '../frame/args/flag-set.js';
 import { sourceWords as wordsOfSources } from '../sources/source-words.js';
 import { connectionFlags } from './undo-command.js';
 

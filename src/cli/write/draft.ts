@@ -13,9 +13,9 @@ import { ToolError } from '../../base/tool-error.js';
 import type { Editable } from '../../tools/write/edit/editable-object.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
-import { ignoringSignals } from '../frame/terminal/interruption.js';
-import { runProgram } from '../frame/terminal/run-program.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import { ignoringSignals } from '../terminal/interruption.js';
+import { runProgram } from '../terminal/run-program.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /**
  * The temporary file in which the command `edit` lets the user change a value. Only its owner can

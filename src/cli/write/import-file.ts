@@ -10,7 +10,7 @@ import { type ImportOptions, planImport } from '../../tools/write/import-plan.js
 import { fileText } from '../../tools/write/recovery/origin.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { withRepeatableInput } from './repeatable-input.js';
 import { runWrite } from './write-keys.js';
 

@@ -8,7 +8,7 @@ import { shownText } from '../../base/shown-key.js';
 import { ApiServer, type Kubectl } from '../../tools/kubernetes/objects/api-server.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /*
  * With `--kubeconfig`, existing Kubernetes objects are changed through the API server, which

@@ -11,8 +11,8 @@ import type { Coverage } from '../../tools/write/actions/coverage.js';
 import { findLeftOut, type LeftOut } from '../../tools/write/actions/left-out.js';
 import { OBSTACLES } from '../../tools/write/actions/taken-back.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
-import { agrees } from '../frame/terminal/prompt.js';
 import { changeLines, lineStyle, takeBackCommand } from '../read/action-lines.js';
+import { agrees } from '../terminal/prompt.js';
 import type { WriteTarget } from './write-target.js';
 
 /*

@@ -3,9 +3,9 @@ import { repeatedValue } from '../../base/flags/secret-flags.js';
 import { shellWord } from '../../base/shell-word.js';
 import type { DoubtfulChangesError } from '../../tools/write/recovery/earlier-runs.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
+import type { CommandLine } from '../args/flag-set.js';
+import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
 import { badArguments, type CommandFailure } from '../exit.js';
-import type { CommandLine } from '../frame/args/flag-set.js';
-import { GLOBAL_FLAGS } from '../frame/catalog/global-flags.js';
 import { connectionFlags } from './undo-command.js';
 
 interface Reading {

@@ -9,7 +9,7 @@ import {
 } from '../../base/platform/files/temporary-directory.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /** Input from a pipe stays in memory up to this size. More goes to a temporary file. */
 const MAX_MEMORY_BYTES = 64 * 1024 * 1024;

@@ -5,17 +5,17 @@ import type { DoubtfulChangesError } from '../../tools/write/recovery/earlier-ru
 import type { WantedChanges } from '../../tools/write/recovery/revert-choice.js';
 import type { SpanEnds } from '../../tools/write/recovery/runs-between.js';
 import { joinedRuns, type RevisionRun } from '../../tools/write/touched-keys.js';
-import { keyRange } from '../etcdctl/kv/key-range.js';
+import type { ParsedArguments } from '../args/flag-set.js';
+import { PREFIX_SWITCH } from '../args/grammar.js';
+import { meansPrefix } from '../args/key-or-prefix.js';
+import { keyRange } from '../args/key-range.js';
+import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../args/time-flags.js';
 import { badArguments, type CommandFailure } from '../exit.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
-import { PREFIX_SWITCH } from '../frame/args/grammar.js';
-import { meansPrefix } from '../frame/args/key-or-prefix.js';
-import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../frame/args/time-flags.js';
 import { withNamedObject } from '../kubernetes/named-object.js';
 import { OBJECT_RESTORE_FLAGS } from '../kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionOf } from '../kubernetes/selection-flags.js';
+import { LOG_FLAGS } from '../sources/log-flags.js';
 import { FROM_FLAG, TIMELINE_FLAG, UNPACK_FLAGS } from '../sources/source-flags.js';
-import { LOG_FLAGS } from '../wal/log-flags.js';
 import { doubtFailure, lineOfReading } from './other-reading.js';
 import { INCOMPLETE_FLAG, WRITE_FLAGS } from './write-target.js';
 

@@ -9,8 +9,8 @@ import {
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import type { WriteReport } from '../../tools/write/write-report.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { agrees } from '../frame/terminal/prompt.js';
 import { undecidedShortfalls } from '../kubernetes/selection-flags.js';
+import { agrees } from '../terminal/prompt.js';
 import { canOffer, isAttended, offerLeftOut, tellLeftOut } from './left-out.js';
 import { keysView, objectsView } from './restore-views.js';
 import { revertView } from './revert-view.js';

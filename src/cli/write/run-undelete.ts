@@ -12,8 +12,8 @@ import {
   chooseUndeletion,
   requireLatestState,
 } from '../../tools/write/recovery/undelete-choice.js';
-import type { CommandLine } from '../frame/args/flag-set.js';
-import type { Period } from '../frame/args/time-flags.js';
+import type { CommandLine } from '../args/flag-set.js';
+import type { Period } from '../args/time-flags.js';
 import { selectionScope } from '../kubernetes/selection-flags.js';
 import { noticesOn } from '../sources/named-source.js';
 import { connectedRequest, type Reader, withOpenKeys } from '../sources/open-keys.js';

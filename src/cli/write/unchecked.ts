@@ -2,7 +2,7 @@ import { requireNoShortfall } from '../../base/shortfall.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { type CheckedWrite, WriteCheck } from '../../tools/write/write-check.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /**
  * Tells the user what a dry run could not find out.

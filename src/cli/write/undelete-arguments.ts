@@ -2,23 +2,23 @@ import { boolFlag } from '../../base/flags/declaration.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import { ALL_KEYS, type SourceRange } from '../../tools/sources/source.js';
 import type { DoubtfulChangesError } from '../../tools/write/recovery/earlier-runs.js';
-import { keyRange } from '../etcdctl/kv/key-range.js';
-import { badArguments, type CommandFailure } from '../exit.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
-import { PREFIX_SWITCH } from '../frame/args/grammar.js';
-import { meansPrefix } from '../frame/args/key-or-prefix.js';
+import type { ParsedArguments } from '../args/flag-set.js';
+import { PREFIX_SWITCH } from '../args/grammar.js';
+import { meansPrefix } from '../args/key-or-prefix.js';
+import { keyRange } from '../args/key-range.js';
 import {
   type Period,
   periodOf,
   requireAtMostOne,
   sinceFlag,
   timeFlag,
-} from '../frame/args/time-flags.js';
+} from '../args/time-flags.js';
+import { badArguments, type CommandFailure } from '../exit.js';
 import { withNamedObject } from '../kubernetes/named-object.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-flags.js';
 import { OBJECT_FLAGS } from '../kubernetes/selection-flags.js';
+import { LOG_FLAGS } from '../sources/log-flags.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
-import { LOG_FLAGS } from '../wal/log-flags.js';
 import { doubtFailure, lineOfReading } from './other-reading.js';
 import { INCOMPLETE_FLAG, WRITE_FLAGS } from './write-target.js';
 

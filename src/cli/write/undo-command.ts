@@ -1,10 +1,10 @@
 import { repeatedValue } from '../../base/flags/secret-flags.js';
 import { prefixEnd } from '../../base/key-range.js';
 import { shellWord } from '../../base/shell-word.js';
+import { type CommandLine, givenFlags } from '../args/flag-set.js';
+import { meansPrefix } from '../args/key-or-prefix.js';
+import { CONNECTION_FLAGS, CONTEXT_FLAGS, GLOBAL_FLAGS } from '../catalog/global-flags.js';
 import type { DelFlags } from '../etcdctl/kv/del.js';
-import { type CommandLine, givenFlags } from '../frame/args/flag-set.js';
-import { meansPrefix } from '../frame/args/key-or-prefix.js';
-import { CONNECTION_FLAGS, CONTEXT_FLAGS, GLOBAL_FLAGS } from '../frame/catalog/global-flags.js';
 
 /*
  * Builds the command lines that are printed as advice, such as the `undelete` that takes a `del`

@@ -1,7 +1,7 @@
 import { errorMessage } from '../../base/errors.js';
 import type { Client } from '../../client/client.js';
-import type { Session } from '../frame/connection/session.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
+import type { Session } from '../connection/session.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /**
  * Returns the flag that ties the undo of a write to the cluster's timeline, if the backups of the

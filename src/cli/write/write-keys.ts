@@ -11,9 +11,9 @@ import {
   MAX_NAMED_KEYS,
   type WriteReport,
 } from '../../tools/write/write-report.js';
-import { ProgressLine } from '../frame/terminal/progress-line.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import { leaseId } from '../output/go-text.js';
+import { ProgressLine } from '../terminal/progress-line.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { tellUnchecked } from './unchecked.js';
 import type { WriteTarget } from './write-target.js';
 

@@ -8,13 +8,13 @@ import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import type { ApplyOptions } from '../../tools/write/apply-plan.js';
 import { WriteCheck } from '../../tools/write/write-check.js';
 import { policyOf, type WritePolicy } from '../../tools/write/write-policy.js';
+import type { CommandLine } from '../args/flag-set.js';
+import { CONFIRM_FLAGS, TO_FLAG } from '../args/grammar.js';
+import { requireAtMostOne } from '../args/time-flags.js';
+import type { Session } from '../connection/session.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
-import type { CommandLine } from '../frame/args/flag-set.js';
-import { CONFIRM_FLAGS, TO_FLAG } from '../frame/args/grammar.js';
-import { requireAtMostOne } from '../frame/args/time-flags.js';
-import type { Session } from '../frame/connection/session.js';
-import type { Terminal } from '../frame/terminal/terminal.js';
 import { sourceWords } from '../sources/source-words.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { clusterFlags } from './undo-command.js';
 import { undoTimeline } from './undo-timeline.js';
 

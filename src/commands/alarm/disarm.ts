@@ -1,7 +1,7 @@
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
 import { badArguments } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
-import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `alarm disarm` (etcd: etcdctl/ctlv3/command/alarm_command.go). */

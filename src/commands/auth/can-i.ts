@@ -1,11 +1,11 @@
 import { keyText } from '../../base/bytes.js';
 import { boolFlag } from '../../base/flags/declaration.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { type KeyRange, keyRange, type RangeFlags } from '../../cli/args/key-range.js';
+import { StateCommand } from '../../cli/bases/state-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
 import { judge, MAY_EVERYTHING, type RolePermissions } from '../../cli/etcdctl/auth/access.js';
-import { type KeyRange, keyRange, type RangeFlags } from '../../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { StateCommand } from '../../cli/frame/bases/state-command.js';
-import type { Section } from '../../cli/frame/catalog/programs.js';
 import {
   ACCESS_KINDS,
   type Access,

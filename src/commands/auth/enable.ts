@@ -1,7 +1,7 @@
-import { noArguments } from '../../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
-import type { Section } from '../../cli/frame/catalog/programs.js';
+import { noArguments } from '../../cli/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
 import type { AuthClient } from '../../client/auth-client.js';
 import type { CallOptions } from '../../client/caller.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';

@@ -1,6 +1,7 @@
 import { offerNativeCrc32c } from '../../base/crc32c.js';
 import { valueFlag } from '../../base/flags/declaration.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import {
   contextOf,
   onlyStoreOf,
@@ -17,13 +18,12 @@ import { eventText } from '../../cli/backup/run-report.js';
 import { chooseSource } from '../../cli/backup/source-choice.js';
 import { QUIET_FLAG, warningsTo } from '../../cli/backup/store-arguments.js';
 import { V2_FLAG } from '../../cli/backup/v2-flag.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import { callFailure } from '../../cli/connection/session.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
-import { callFailure } from '../../cli/frame/connection/session.js';
-import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
 import { ENCRYPTION_FLAGS } from '../../cli/sources/key-flags.js';
+import { abortedBySignals } from '../../cli/terminal/interruption.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import {
   type FollowerEvent,

@@ -1,14 +1,14 @@
 import { parseAge } from '../../base/duration.js';
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { failBackup } from '../../cli/backup/backup-failure.js';
 import { backupJson, backupsText } from '../../cli/backup/list-report.js';
 import { spanJson, spansText } from '../../cli/backup/span-report.js';
 import { STORE_FLAG, storeArguments, warningsTo } from '../../cli/backup/store-arguments.js';
+import { OfflineCommand } from '../../cli/bases/offline-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { columns } from '../../cli/output/columns.js';
 import { table } from '../../cli/output/table-printer.js';
 import { type Listing, listBackups } from '../../tools/backup/listing/list-backups.js';

@@ -1,4 +1,5 @@
 import { boolFlag, type ValueType, valueFlag } from '../../base/flags/declaration.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import {
   contextOf,
   protectsStore,
@@ -12,11 +13,10 @@ import {
   storeArguments,
   warningsTo,
 } from '../../cli/backup/store-arguments.js';
+import { OfflineCommand } from '../../cli/bases/offline-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
-import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
+import { undoneBySignals } from '../../cli/terminal/interruption.js';
 import { backupError } from '../../tools/backup/backup-error.js';
 import { type Pruned, type PruneSummary, prune } from '../../tools/backup/retention/prune.js';
 

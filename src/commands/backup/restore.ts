@@ -2,6 +2,7 @@ import type { LogLevel } from '../../base/logger.js';
 import { isLatest, type RestoreWords } from '../../base/recovery-target.js';
 import { shellWord } from '../../base/shell-word.js';
 import { requireNoShortfall } from '../../base/shortfall.js';
+import { keyRange } from '../../cli/args/key-range.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { backupFailure } from '../../cli/backup/backup-failure.js';
 import {
@@ -24,13 +25,12 @@ import {
   type StoreArguments,
   storeArguments,
 } from '../../cli/backup/store-arguments.js';
+import { RestoreCommand } from '../../cli/bases/restore-command.js';
+import { PROGRAMS, type ProgramName, type Section } from '../../cli/catalog/programs.js';
+import type { Context } from '../../cli/connection/contexts-file.js';
+import { harmlessVariables } from '../../cli/connection/environment.js';
+import { callFailure, Session } from '../../cli/connection/session.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
-import { keyRange } from '../../cli/etcdctl/kv/key-range.js';
-import { RestoreCommand } from '../../cli/frame/bases/restore-command.js';
-import { PROGRAMS, type ProgramName, type Section } from '../../cli/frame/catalog/programs.js';
-import type { Context } from '../../cli/frame/connection/contexts-file.js';
-import { harmlessVariables } from '../../cli/frame/connection/environment.js';
-import { callFailure, Session } from '../../cli/frame/connection/session.js';
 import { isJson } from '../../cli/reading.js';
 import { warnOfLag } from '../../cli/sources/database-only.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';

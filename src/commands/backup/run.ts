@@ -4,6 +4,8 @@ import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import { Schedule } from '../../base/platform/time/schedule.js';
 import { requireNoShortfall } from '../../base/shortfall.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { momentOf, timeFlag } from '../../cli/args/time-flags.js';
 import {
   contextOf,
   onlyStoreOf,
@@ -21,14 +23,12 @@ import { SnapshotInput } from '../../cli/backup/snapshot-input.js';
 import { chooseSource } from '../../cli/backup/source-choice.js';
 import { QUIET_FLAG, warningsTo } from '../../cli/backup/store-arguments.js';
 import { V2_FLAG } from '../../cli/backup/v2-flag.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { badArguments } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { momentOf, timeFlag } from '../../cli/frame/args/time-flags.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
-import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
 import { progressDisplay, withProgress } from '../../cli/reading.js';
 import { ENCRYPTION_FLAGS } from '../../cli/sources/key-flags.js';
+import { undoneBySignals } from '../../cli/terminal/interruption.js';
 import {
   type BackupCaller,
   backUp,

@@ -3,6 +3,7 @@ import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declarati
 import { isFile } from '../../base/platform/files/path-kinds.js';
 import { isLatest, type RecoveryTarget } from '../../base/recovery-target.js';
 import { ToolError } from '../../base/tool-error.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { resetReport } from '../../cli/backup/reset-report.js';
@@ -15,13 +16,12 @@ import {
   TAG_FLAG,
 } from '../../cli/backup/store-arguments.js';
 import { VerifyReport } from '../../cli/backup/verify-report.js';
+import { DatabaseCommand } from '../../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import type { Context } from '../../cli/connection/contexts-file.js';
 import { PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
 import { readEncryptionConfig } from '../../cli/decoding/encryption-file.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
-import type { Context } from '../../cli/frame/connection/contexts-file.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
 import {

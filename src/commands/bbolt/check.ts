@@ -1,7 +1,7 @@
 import { valueFlag } from '../../base/flags/declaration.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BboltCommand } from '../../cli/bases/bbolt-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { DatabaseChangedError } from '../../storage/offline/database.js';
 import { hasSoundPages } from '../../tools/files/bbolt/check-pages.js';
 import { pageFaults } from '../../tools/files/bbolt/page-faults.js';

@@ -1,8 +1,8 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BboltCommand } from '../../cli/bases/bbolt-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { copyCompacted } from '../../tools/files/bbolt/compact-copy.js';
 
 const FLAGS = {

@@ -1,5 +1,5 @@
-import { BboltCommand, pageNumbers } from '../../cli/files/bbolt/bbolt-command.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BboltCommand, pageNumbers } from '../../cli/bases/bbolt-command.js';
 
 const LINE_BYTES = 16;
 const SEPARATOR = '===============================================\n';

@@ -1,10 +1,10 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { valueFlag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BboltCommand } from '../../cli/bases/bbolt-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
-import { formatBytes, formatFlag } from '../../cli/files/bbolt/byte-format.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { formatBytes, formatFlag } from '../../cli/files/byte-format.js';
 
 const FLAGS = {
   'parse-format': valueFlag(

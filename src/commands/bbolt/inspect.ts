@@ -1,5 +1,5 @@
-import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BboltCommand } from '../../cli/bases/bbolt-command.js';
 
 /**
  * `bbolt inspect`: prints the buckets (the tables) of a database file with their numbers of keys,

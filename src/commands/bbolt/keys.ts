@@ -1,6 +1,6 @@
-import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
-import { formatBytes, formatFlag } from '../../cli/files/bbolt/byte-format.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BboltCommand } from '../../cli/bases/bbolt-command.js';
+import { formatBytes, formatFlag } from '../../cli/files/byte-format.js';
 
 const FLAGS = { format: formatFlag('how to print the keys: MODES', 'f') };
 const NEWLINE = Buffer.from('\n');

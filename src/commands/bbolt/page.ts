@@ -1,8 +1,8 @@
 import { boolFlag } from '../../base/flags/declaration.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BboltCommand, pageNumbers } from '../../cli/bases/bbolt-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { BboltCommand, pageNumbers } from '../../cli/files/bbolt/bbolt-command.js';
-import { formatBytes, formatFlag } from '../../cli/files/bbolt/byte-format.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { formatBytes, formatFlag } from '../../cli/files/byte-format.js';
 import { pageText } from '../../tools/files/bbolt/page-text.js';
 import { BboltError, type BboltFile } from '../../tools/files/bbolt/read-bbolt.js';
 

@@ -1,7 +1,7 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BboltCommand } from '../../cli/bases/bbolt-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { TreeStatistics } from '../../tools/files/bbolt/tree-statistics.js';
 
 /**

@@ -1,5 +1,5 @@
 import { SYSTEM_NAME } from '../../base/platform/process/system-name.js';
-import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
+import { BboltCommand } from '../../cli/bases/bbolt-command.js';
 
 /** The release of bbolt whose commands and file format `etcdutl bbolt` follows. */
 const BBOLT_VERSION = '1.5.0';

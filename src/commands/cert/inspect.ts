@@ -1,9 +1,9 @@
 import { counted } from '../../base/counted.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { ProgramName } from '../../cli/catalog/programs.js';
+import { tlsOptions } from '../../cli/connection/tls-options.js';
 import { badArguments } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
-import type { ProgramName } from '../../cli/frame/catalog/programs.js';
-import { tlsOptions } from '../../cli/frame/connection/tls-options.js';
 import { UnsupportedFormatError } from '../../cli/output/printer.js';
 import { table } from '../../cli/output/table-printer.js';
 import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';

@@ -1,9 +1,9 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BaseCommand } from '../../cli/bases/base-command.js';
+import type { ProgramName } from '../../cli/catalog/programs.js';
 import { checkedDays, ISSUING_FLAGS, issuingOptions } from '../../cli/cluster/issuing-flags.js';
 import { badArguments } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { BaseCommand } from '../../cli/frame/bases/base-command.js';
-import type { ProgramName } from '../../cli/frame/catalog/programs.js';
 import { dayText } from '../../tools/cluster/certificates/authority.js';
 import { renewCertificates } from '../../tools/cluster/certificates/renewal.js';
 

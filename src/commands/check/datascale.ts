@@ -1,9 +1,9 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
 import { checkDataScale } from '../../cli/etcdctl/check/data-scale-check.js';
 import { LOAD_NAMES, loadModel } from '../../cli/etcdctl/check/load-model.js';
 import { refuseStrayArguments } from '../../cli/etcdctl/endpoint/stray-arguments.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 
 const FLAGS = {
   load: valueFlag(

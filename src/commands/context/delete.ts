@@ -1,9 +1,9 @@
 import type { Flags } from '../../base/flags/declaration.js';
-import { singleArgument } from '../../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { BaseCommand } from '../../cli/frame/bases/base-command.js';
-import type { ProgramName } from '../../cli/frame/catalog/programs.js';
-import { ContextsFile } from '../../cli/frame/connection/contexts-file.js';
+import { singleArgument } from '../../cli/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BaseCommand } from '../../cli/bases/base-command.js';
+import type { ProgramName } from '../../cli/catalog/programs.js';
+import { ContextsFile } from '../../cli/connection/contexts-file.js';
 
 /**
  * `context delete`, which only etcdkit has. A context is a named set of connection settings in the

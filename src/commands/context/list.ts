@@ -2,12 +2,12 @@ import type { Flags } from '../../base/flags/declaration.js';
 import { plainJson, plainObject } from '../../base/plain-value.js';
 import { shownText } from '../../base/shown-key.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
-import { noArguments } from '../../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { BaseCommand } from '../../cli/frame/bases/base-command.js';
-import { ADDRESS_FLAGS } from '../../cli/frame/catalog/global-flags.js';
-import type { ProgramName } from '../../cli/frame/catalog/programs.js';
-import { type Context, ContextsFile, READ_ONLY } from '../../cli/frame/connection/contexts-file.js';
+import { noArguments } from '../../cli/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BaseCommand } from '../../cli/bases/base-command.js';
+import { ADDRESS_FLAGS } from '../../cli/catalog/global-flags.js';
+import type { ProgramName } from '../../cli/catalog/programs.js';
+import { type Context, ContextsFile, READ_ONLY } from '../../cli/connection/contexts-file.js';
 import { columns } from '../../cli/output/columns.js';
 
 /**

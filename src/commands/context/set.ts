@@ -1,17 +1,17 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import { prometheusFlags } from '../../cli/doctor/prometheus-flags.js';
-import { singleArgument } from '../../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { requireAtMostOne } from '../../cli/frame/args/time-flags.js';
-import { BaseCommand } from '../../cli/frame/bases/base-command.js';
-import type { ProgramName } from '../../cli/frame/catalog/programs.js';
-import { contextChanges, outdatedPrometheus } from '../../cli/frame/connection/context-changes.js';
+import { singleArgument } from '../../cli/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { requireAtMostOne } from '../../cli/args/time-flags.js';
+import { BaseCommand } from '../../cli/bases/base-command.js';
+import type { ProgramName } from '../../cli/catalog/programs.js';
+import { contextChanges, outdatedPrometheus } from '../../cli/connection/context-changes.js';
 import {
   BACKUPS,
   ContextsFile,
   PROMETHEUS_CREDENTIALS,
   READ_ONLY,
-} from '../../cli/frame/connection/contexts-file.js';
+} from '../../cli/connection/contexts-file.js';
+import { prometheusFlags } from '../../cli/doctor/prometheus-flags.js';
 import { LOCATIONS } from '../../cli/sources/source-flags.js';
 import { parseSelector } from '../../tools/doctor/prometheus/selector.js';
 import { requireLocalPath } from '../../tools/files/remote-spelling.js';

@@ -3,6 +3,10 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
 import { shownText } from '../../base/shown-key.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { prefixFlag } from '../../cli/args/grammar.js';
+import { SourceCommand } from '../../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
 import { badArguments } from '../../cli/exit.js';
 import { directoryUsageText } from '../../cli/files/directory-usage-report.js';
@@ -12,10 +16,6 @@ import {
   diskUsageTable,
 } from '../../cli/files/disk-usage-report.js';
 import { groupingOf } from '../../cli/files/grouping.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { prefixFlag } from '../../cli/frame/args/grammar.js';
-import { SourceCommand } from '../../cli/frame/bases/source-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { withNamedObject } from '../../cli/kubernetes/named-object.js';
 import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
 import { requireInferredKey } from '../../cli/read/inferred-key.js';

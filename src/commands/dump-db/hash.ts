@@ -1,7 +1,7 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { DumpCommand } from '../../cli/frame/bases/dump-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { DumpCommand } from '../../cli/bases/dump-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { JsonObject } from '../../cli/output/go-json.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 import { databasePath } from '../../tools/files/database/database.js';

@@ -1,10 +1,10 @@
 import { parseGoInt } from '../../base/flags/flag-values.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { DumpCommand } from '../../cli/bases/dump-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { decodedJson, decodedText } from '../../cli/files/dump-rows.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { DumpCommand } from '../../cli/frame/bases/dump-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { JsonObject } from '../../cli/output/go-json.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 import type { Row } from '../../storage/offline/database.js';

@@ -1,17 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { valueFlag } from '../../base/flags/declaration.js';
 import { HOUR } from '../../base/period.js';
+import { noArguments } from '../../cli/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import { ENDPOINT_FLAGS, type ProgramName, type Section } from '../../cli/catalog/programs.js';
+import { callFailure, type Session } from '../../cli/connection/session.js';
+import { targetEndpoints } from '../../cli/connection/target-endpoints.js';
 import { badArguments } from '../../cli/exit.js';
-import { noArguments } from '../../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
-import {
-  ENDPOINT_FLAGS,
-  type ProgramName,
-  type Section,
-} from '../../cli/frame/catalog/programs.js';
-import { callFailure, type Session } from '../../cli/frame/connection/session.js';
-import { targetEndpoints } from '../../cli/frame/connection/target-endpoints.js';
 import { clientLines, clientRecord, type MemberClients } from '../../cli/top/client-report.js';
 import { loadsBetween, readClientList } from '../../client/client-loads.js';
 import { errorText } from '../../client/errors.js';

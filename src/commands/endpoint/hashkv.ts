@@ -1,10 +1,10 @@
 import { valueFlag } from '../../base/flags/declaration.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import { ENDPOINT_FLAGS, type Section } from '../../cli/catalog/programs.js';
+import { callFailure } from '../../cli/connection/session.js';
+import { targetEndpoints } from '../../cli/connection/target-endpoints.js';
 import { refuseStrayArguments } from '../../cli/etcdctl/endpoint/stray-arguments.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
-import { ENDPOINT_FLAGS, type Section } from '../../cli/frame/catalog/programs.js';
-import { callFailure } from '../../cli/frame/connection/session.js';
-import { targetEndpoints } from '../../cli/frame/connection/target-endpoints.js';
 import type { EndpointHashKv as HashKv } from '../../cli/output/printer.js';
 import { errorText } from '../../client/errors.js';
 

@@ -1,9 +1,9 @@
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import { ENDPOINT_FLAGS, type Section } from '../../cli/catalog/programs.js';
+import { targetEndpoints } from '../../cli/connection/target-endpoints.js';
 import { checkHealth } from '../../cli/etcdctl/endpoint/health-check.js';
 import { refuseStrayArguments } from '../../cli/etcdctl/endpoint/stray-arguments.js';
 import { reportedFailure } from '../../cli/exit.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
-import { ENDPOINT_FLAGS, type Section } from '../../cli/frame/catalog/programs.js';
-import { targetEndpoints } from '../../cli/frame/connection/target-endpoints.js';
 import type { EndpointHealth as Health } from '../../cli/output/printer.js';
 
 /** `endpoint health` (etcd: etcdctl/ctlv3/command/ep_command.go). */

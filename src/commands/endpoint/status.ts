@@ -1,8 +1,8 @@
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import { ENDPOINT_FLAGS, type Section } from '../../cli/catalog/programs.js';
+import { targetEndpoints } from '../../cli/connection/target-endpoints.js';
 import { refuseStrayArguments } from '../../cli/etcdctl/endpoint/stray-arguments.js';
 import { reportedFailure } from '../../cli/exit.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
-import { ENDPOINT_FLAGS, type Section } from '../../cli/frame/catalog/programs.js';
-import { targetEndpoints } from '../../cli/frame/connection/target-endpoints.js';
 import type { EndpointStatus as Status } from '../../cli/output/printer.js';
 import { errorText } from '../../client/errors.js';
 

@@ -1,6 +1,6 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ProxyCommand } from '../../cli/frame/bases/proxy-command.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { ProxyCommand } from '../../cli/bases/proxy-command.js';
 
 const FLAGS = {
   'listen-addr': valueFlag('string', '127.0.0.1:23790', 'host and port on which to accept clients'),

@@ -1,11 +1,11 @@
 import { boolFlag } from '../../base/flags/declaration.js';
+import { singleArgument } from '../../cli/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { ClientCommand, type ClientContext } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
+import { callFailure } from '../../cli/connection/session.js';
 import { leaseIdArgument } from '../../cli/etcdctl/kv/lease-id.js';
 import { ExitCode } from '../../cli/exit.js';
-import { singleArgument } from '../../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand, type ClientContext } from '../../cli/frame/bases/client-command.js';
-import type { Section } from '../../cli/frame/catalog/programs.js';
-import { callFailure } from '../../cli/frame/connection/session.js';
 import { leaseId } from '../../cli/output/go-text.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';

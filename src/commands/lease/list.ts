@@ -1,7 +1,7 @@
+import { StateCommand } from '../../cli/bases/state-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
+import { callFailure } from '../../cli/connection/session.js';
 import { ExitCode } from '../../cli/exit.js';
-import { StateCommand } from '../../cli/frame/bases/state-command.js';
-import type { Section } from '../../cli/frame/catalog/programs.js';
-import { callFailure } from '../../cli/frame/connection/session.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 import { STORED_STATE_FLAGS } from '../../cli/sources/stored-state-flags.js';
 

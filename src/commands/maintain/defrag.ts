@@ -1,9 +1,9 @@
 import { valueFlag } from '../../base/flags/declaration.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { CONFIRM_FLAGS } from '../../cli/args/grammar.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { MaintainCommand } from '../../cli/cluster/maintain/maintain-command.js';
 import { badArguments } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { CONFIRM_FLAGS } from '../../cli/frame/args/grammar.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { defragmentationSteps } from '../../tools/cluster/maintain/plan.js';
 
 const FLAGS = {

@@ -1,11 +1,11 @@
 import { errorMessage } from '../../base/errors.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { CONFIRM_FLAGS } from '../../cli/args/grammar.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { MaintainCommand } from '../../cli/cluster/maintain/maintain-command.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { CONFIRM_FLAGS } from '../../cli/frame/args/grammar.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
-import type { Session } from '../../cli/frame/connection/session.js';
+import type { Session } from '../../cli/connection/session.js';
 import { columns } from '../../cli/output/columns.js';
 import { shownKey } from '../../cli/output/shown-value.js';
 import { progressDisplay } from '../../cli/reading.js';

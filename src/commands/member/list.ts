@@ -1,8 +1,8 @@
 import { valueFlag } from '../../base/flags/declaration.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { StateCommand } from '../../cli/bases/state-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { StateCommand } from '../../cli/frame/bases/state-command.js';
-import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 import { STORED_STATE_FLAGS } from '../../cli/sources/stored-state-flags.js';
 

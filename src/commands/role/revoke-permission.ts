@@ -1,10 +1,10 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { boolFlag } from '../../base/flags/declaration.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
 import { permissionRange } from '../../cli/etcdctl/auth/permission-range.js';
 import { badArguments } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
-import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 const FLAGS = {

@@ -1,13 +1,13 @@
 import { requireNoShortfall } from '../../base/shortfall.js';
+import { singleArgument } from '../../cli/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { ownBumpText } from '../../cli/backup/restore-report.js';
 import { restoreWords } from '../../cli/backup/restore-words.js';
+import { memberOf, RestoreCommand } from '../../cli/bases/restore-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { badArguments } from '../../cli/exit.js';
 import { RESTORE_FLAGS } from '../../cli/files/member-flags.js';
 import { stateOfSource } from '../../cli/files/member-state.js';
-import { singleArgument } from '../../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { memberOf, RestoreCommand } from '../../cli/frame/bases/restore-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { namedSource } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
 import { keptPrefixFor, restore } from '../../tools/backup/restore/restore.js';

@@ -5,12 +5,12 @@ import {
   secretFlag,
 } from '../../base/flags/declaration.js';
 import { revealText, secretText } from '../../base/flags/secret-flags.js';
+import { singleArgument } from '../../cli/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
 import { newPassword } from '../../cli/etcdctl/auth/new-password.js';
 import { badArguments } from '../../cli/exit.js';
-import { singleArgument } from '../../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../../cli/frame/bases/client-command.js';
-import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 import type { AuthUserAddRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 

@@ -1,21 +1,21 @@
 import { boolFlag, type Flag, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { shownText } from '../../base/shown-key.js';
-import { logSources } from '../../cli/backup/log-backups.js';
-import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../../cli/decoding/decode-flags.js';
-import { badArguments, CommandFailure } from '../../cli/exit.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { type ChosenKeys, keysAfterSource } from '../../cli/frame/args/grammar.js';
-import { meansPrefix } from '../../cli/frame/args/key-or-prefix.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { type ChosenKeys, keysAfterSource } from '../../cli/args/grammar.js';
+import { meansPrefix } from '../../cli/args/key-or-prefix.js';
 import {
   momentOf,
   periodOf,
   requireAtMostOne,
   sinceFlag,
   timeFlag,
-} from '../../cli/frame/args/time-flags.js';
-import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+} from '../../cli/args/time-flags.js';
+import { logSources } from '../../cli/backup/log-backups.js';
+import { DatabaseCommand } from '../../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../../cli/decoding/decode-flags.js';
+import { badArguments, CommandFailure } from '../../cli/exit.js';
 import { type NamedSelection, withNamedObject } from '../../cli/kubernetes/named-object.js';
 import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
 import { diffTrouble } from '../../cli/read/diff-exit.js';
@@ -24,11 +24,11 @@ import {
   neitherFileNorKey,
   type ResolvedKeys,
 } from '../../cli/sources/key-or-source.js';
+import { LOG_FLAGS } from '../../cli/sources/log-flags.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 import { LOCATIONS } from '../../cli/sources/source-flags.js';
 import { documentText, rowWithObjects } from '../../cli/wal/entry-documents.js';
 import { EntryDump } from '../../cli/wal/entry-dump.js';
-import { LOG_FLAGS } from '../../cli/wal/log-flags.js';
 import { logPaths, withLog } from '../../cli/wal/log-reading.js';
 import { chosenRevisions, REVISION_FLAGS } from '../../cli/wal/revision-range.js';
 import { entryKindsOf, SEARCH_FLAGS, searchOf } from '../../cli/wal/search-flags.js';

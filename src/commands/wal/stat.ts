@@ -2,16 +2,16 @@ import { counted } from '../../base/counted.js';
 import { valueFlag } from '../../base/flags/declaration.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { DatabaseCommand } from '../../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import { fillLines } from '../../cli/catalog/wrap.js';
 import { uncountedLine } from '../../cli/files/disk-usage-report.js';
 import { groupingOf } from '../../cli/files/grouping.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
-import { fillLines } from '../../cli/frame/catalog/wrap.js';
 import { shownKey } from '../../cli/output/shown-value.js';
 import { table } from '../../cli/output/table-printer.js';
+import { LOG_FLAGS } from '../../cli/sources/log-flags.js';
 import { argumentsOf, MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
-import { LOG_FLAGS } from '../../cli/wal/log-flags.js';
 import { logPaths, withLog } from '../../cli/wal/log-reading.js';
 import {
   type LogStatistics,

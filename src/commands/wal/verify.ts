@@ -1,7 +1,7 @@
-import { singleArgument } from '../../cli/frame/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
-import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { singleArgument } from '../../cli/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { DatabaseCommand } from '../../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { verifyWal } from '../../cli/salvage/verify-wal.js';
 import { argumentsOf, MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 

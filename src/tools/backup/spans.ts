@@ -15,7 +15,7 @@ import { restorableChains, type StoreTimeline } from './timelines.js';
 
 /**
  * A backup follower makes a new full backup after a pause of more than an hour
- * (`segments/backup-choice.ts`). So a period of more than this length without recorded times within
+ * (`following/backup-choice.ts`). So a period of more than this length without recorded times within
  * one chain cannot be a pause, and must be a jump of the clock.
  */
 const JUMP_MILLIS = 2 * HOUR;

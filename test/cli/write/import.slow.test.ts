@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { parse } from 'csv-parse/sync';
 import fc from 'fast-check';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { processTerminal } from '../../../src/cli/frame/terminal/terminal.js';
+import { processTerminal } from '../../../src/cli/terminal/terminal.js';
 import { withRepeatableInput } from '../../../src/cli/write/repeatable-input.js';
 import { Client } from '../../../src/client/client.js';
 import Get from '../../../src/commands/get.js';

@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterEach, expect, it, vi } from 'vitest';
-import { runCommandLine } from '../../../src/cli/frame/program/main.js';
+import { runCommandLine } from '../../../src/cli/program/main.js';
 import { BboltFile } from '../../../src/storage/bbolt/bbolt-file.js';
 import { sourceDispatcher } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';

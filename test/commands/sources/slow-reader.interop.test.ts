@@ -2,7 +2,7 @@ import { readdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { Readable } from 'node:stream';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { runCommandLine } from '../../../src/cli/frame/program/main.js';
+import { runCommandLine } from '../../../src/cli/program/main.js';
 import { withClient } from '../../support/etcd-contents.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../../support/real-etcd.js';
 import { sourceDispatcher } from '../../support/run-command.js';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { readManifest } from '../../../src/cli/frame/catalog/manifest.js';
+import { readManifest } from '../../../src/cli/catalog/manifest.js';
 import { Client } from '../../../src/client/client.js';
 import { operation } from '../../../src/client/transactions.js';
 import { Permission, Permission_Type } from '../../../src/protocol/proto/gen/authpb/auth.js';

@@ -4,7 +4,7 @@ import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { splitLine } from '../../../src/cli/frame/batch/split-line.js';
+import { splitLine } from '../../../src/cli/program/batch/split-line.js';
 import { openSource, ShortfallError } from '../../../src/tools.js';
 import { jsonObject } from '../../support/kubernetes-objects.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../../support/real-etcd.js';

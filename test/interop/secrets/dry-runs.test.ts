@@ -2,8 +2,8 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DryRunGuard } from '../../../src/cli/frame/connection/dry-run-guard.js';
-import { ReadOnlyGuard } from '../../../src/cli/frame/connection/read-only-guard.js';
+import { DryRunGuard } from '../../../src/cli/connection/dry-run-guard.js';
+import { ReadOnlyGuard } from '../../../src/cli/connection/read-only-guard.js';
 import { Client } from '../../../src/client/client.js';
 import { compare, operation } from '../../../src/client/transactions.js';
 import {

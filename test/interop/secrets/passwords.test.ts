@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { isPrivateLine } from '../../../src/cli/frame/batch/prompt-history.js';
+import { isPrivateLine } from '../../../src/cli/program/batch/prompt-history.js';
 import { Client, parseServerConfig, SERVICES } from '../../../src/index.js';
 import { binaryPath } from '../../support/binary.js';
 import { TestAuthority } from '../../support/certificates.js';

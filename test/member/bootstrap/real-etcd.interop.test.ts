@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
-import { connectDiscovery } from '../../../src/cli/frame/connection/discovery-store.js';
+import { connectDiscovery } from '../../../src/cli/connection/discovery-store.js';
 import type { ServiceDiscovery } from '../../../src/member/bootstrap/cluster-discovery.js';
 import { planMember } from '../../../src/member/bootstrap/plan-member.js';
 import { clusterFromDiscovery } from '../../../src/member/bootstrap/v3-discovery.js';

@@ -30,23 +30,23 @@ export const BACKUP_WARNINGS: Record<string, string[]> = {
     'timelines have lower numbers: no state is lost, and backup list shows the new ones',
     'a merged file is damaged: the small files with the same changes stay',
   ],
-  'tools/backup/segments/change-receiver.ts': [
+  'tools/backup/following/change-receiver.ts': [
     'the queue is full: later changes are fetched afterwards, and --time is refused where they have no times',
   ],
-  'tools/backup/segments/follower.ts': [
+  'tools/backup/following/follower.ts': [
     'an index is not written: the changes are stored, and only slower to read',
     'small files are not merged or removed: the store has some changes twice',
   ],
   'tools/backup/segments/index-check.ts': [
     'an index is damaged: readers then use the file of changes itself',
   ],
-  'tools/backup/segments/member-choice.ts': [
+  'tools/backup/following/member-choice.ts': [
     'an endpoint is silent or of another cluster: the changes come from a member with a quorum',
   ],
-  'tools/backup/segments/members-watch.ts': [
+  'tools/backup/following/members-watch.ts': [
     'the members cannot be listed: all keys are stored, and the daily full backup has the members',
   ],
-  'tools/backup/segments/users-watch.ts': [
+  'tools/backup/following/users-watch.ts': [
     'the users cannot be read: all keys are stored, with a mark at which a restore stops',
     'etcd 3.4 without metrics does not show a new password: likewise',
     'declares the method that prints these two',

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Random } from '../../../src/base/platform/random/random.js';
+import { parseArguments } from '../../../src/cli/args/flag-set.js';
 import { KEEP_FLAGS, retentionOf } from '../../../src/cli/backup/keep-flags.js';
-import { parseArguments } from '../../../src/cli/frame/args/flag-set.js';
 import { judgeBackups } from '../../../src/tools/backup/retention/retention.js';
 import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';

@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { BASIC_COLOURS } from '../../../src/base/platform/colours.js';
-import { fillLines } from '../../../src/cli/frame/catalog/wrap.js';
+import { fillLines } from '../../../src/cli/catalog/wrap.js';
 import {
   busiestClients,
   parseConnections,

@@ -11,14 +11,14 @@ import History from '../../../src/commands/history.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { encodeTombstone } from '../../../src/protocol/proto/hot/key-value.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
+import { OpenSegment } from '../../../src/tools/backup/following/open-segment.js';
+import { SegmentWriter } from '../../../src/tools/backup/following/segment-writer.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
 import { openChains } from '../../../src/tools/backup/reading/chain-reader.js';
 import { publishIndex } from '../../../src/tools/backup/segments/index-writer.js';
-import { OpenSegment } from '../../../src/tools/backup/segments/open-segment.js';
 import { parseSegment } from '../../../src/tools/backup/segments/segment.js';
 import { indexedFile } from '../../../src/tools/backup/segments/segment-index.js';
 import { SegmentReader } from '../../../src/tools/backup/segments/segment-store.js';
-import { SegmentWriter } from '../../../src/tools/backup/segments/segment-writer.js';
 import type { Extent } from '../../../src/tools/sources/history/extent.js';
 import { storedExtents } from '../../../src/tools/sources/history/stored-extents.js';
 import {

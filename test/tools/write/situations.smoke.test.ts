@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ShortfallError } from '../../../src/base/shortfall.js';
-import { reportFailure } from '../../../src/cli/frame/terminal/failure-report.js';
+import { reportFailure } from '../../../src/cli/terminal/failure-report.js';
 import { fromFile } from '../../../src/cli/ui/take-back.js';
 import { seedKeys } from '../../../src/cli/write/import-file.js';
 import { applyRestore, openSource, planRestore } from '../../../src/tools.js';

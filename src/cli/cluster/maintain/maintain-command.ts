@@ -18,13 +18,13 @@ import {
 } from '../../../tools/cluster/maintain/members.js';
 import type { Step } from '../../../tools/cluster/maintain/plan.js';
 import { WriteCheck } from '../../../tools/write/write-check.js';
+import { noArguments } from '../../args/argument-count.js';
+import { SourceCommand } from '../../bases/source-command.js';
+import type { Session } from '../../connection/session.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
-import { noArguments } from '../../frame/args/argument-count.js';
-import { SourceCommand } from '../../frame/bases/source-command.js';
-import type { Session } from '../../frame/connection/session.js';
-import { abortedBySignals } from '../../frame/terminal/interruption.js';
-import { agrees } from '../../frame/terminal/prompt.js';
-import { WIPE_LINE } from '../../frame/terminal/status-line.js';
+import { abortedBySignals } from '../../terminal/interruption.js';
+import { agrees } from '../../terminal/prompt.js';
+import { WIPE_LINE } from '../../terminal/status-line.js';
 import { tellUnchecked } from '../../write/unchecked.js';
 import {
   freedBytes,

@@ -5,8 +5,8 @@
 
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { quoteGo } from '../../../base/go-format.js';
+import type { KeyRange } from '../../args/key-range.js';
 import { rangeText } from '../../output/range-text.js';
-import type { KeyRange } from '../kv/key-range.js';
 
 /** A letter or a digit. Any other character in a key is taken as a separator. */
 const ORDINARY = /[\p{L}\p{N}]/u;

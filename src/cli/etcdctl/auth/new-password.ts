@@ -2,8 +2,8 @@ import { errorMessage } from '../../../base/errors.js';
 import type { SecretText } from '../../../base/flags/declaration.js';
 import { isSameValue, secretText } from '../../../base/flags/secret-flags.js';
 import { badArguments } from '../../exit.js';
-import { askSecret, readLine } from '../../frame/terminal/prompt.js';
-import type { Terminal } from '../../frame/terminal/terminal.js';
+import { askSecret, readLine } from '../../terminal/prompt.js';
+import type { Terminal } from '../../terminal/terminal.js';
 
 /**
  * Reads the new password of a user. If `interactive`, asks for it twice. Otherwise reads a line of

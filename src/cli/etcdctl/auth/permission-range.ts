@@ -3,8 +3,8 @@
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { FROM_KEY_END, prefixEnd } from '../../../base/key-range.js';
 import { Permission_Type } from '../../../protocol/proto/gen/authpb/auth.js';
+import type { KeyRange, RangeFlags } from '../../args/key-range.js';
 import { badArguments, type CommandFailure } from '../../exit.js';
-import type { KeyRange, RangeFlags } from '../kv/key-range.js';
 
 const PERMISSION_TYPES: ReadonlyMap<string, Permission_Type> = new Map([
   ['READ', Permission_Type.READ],

@@ -2,9 +2,9 @@ import { quoteGo } from '../../../base/go-format.js';
 import { prefixEnd } from '../../../base/key-range.js';
 import type { Client } from '../../../client/client.js';
 import { errorText } from '../../../client/errors.js';
+import type { Session } from '../../connection/session.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
-import type { Session } from '../../frame/connection/session.js';
-import type { Terminal } from '../../frame/terminal/terminal.js';
+import type { Terminal } from '../../terminal/terminal.js';
 import type { LoadModel } from './load-model.js';
 
 /** Time limit of a deletion, compaction or defragmentation after a check. */

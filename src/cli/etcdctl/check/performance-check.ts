@@ -3,11 +3,11 @@
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { nodeRandom } from '../../../base/platform/random/node-random.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import type { Session } from '../../connection/session.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
-import type { Session } from '../../frame/connection/session.js';
-import { abortedBySignals } from '../../frame/terminal/interruption.js';
-import { ProgressLine } from '../../frame/terminal/progress-line.js';
-import type { Terminal } from '../../frame/terminal/terminal.js';
+import { abortedBySignals } from '../../terminal/interruption.js';
+import { ProgressLine } from '../../terminal/progress-line.js';
+import type { Terminal } from '../../terminal/terminal.js';
 import { type CheckOptions, CheckSession, printErrors } from './check-session.js';
 import { Latencies } from './latencies.js';
 import type { LoadModel } from './load-model.js';

@@ -5,7 +5,7 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { errorText } from '../../../client/errors.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { type AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import type { Session } from '../../frame/connection/session.js';
+import type { Session } from '../../connection/session.js';
 import type { EndpointHealth } from '../../output/printer.js';
 
 /**

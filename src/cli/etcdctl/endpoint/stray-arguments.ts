@@ -1,5 +1,5 @@
+import type { ProgramName } from '../../catalog/programs.js';
 import { badArguments } from '../../exit.js';
-import type { ProgramName } from '../../frame/catalog/programs.js';
 
 /**
  * Refuses arguments of a command that takes none. etcdctl ignores them, so that `endpoint health HOST`

@@ -5,8 +5,8 @@
 
 import { boolFlag, type FlagValues } from '../../../base/flags/declaration.js';
 import type { DeleteRangeRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { keyRange } from '../../args/key-range.js';
 import { badArguments } from '../../exit.js';
-import { keyRange } from './key-range.js';
 
 export const DEL_USAGE = 'del [options] <key> [range_end]';
 

@@ -11,8 +11,8 @@ import {
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { keyRange } from '../../args/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
-import { keyRange } from './key-range.js';
 
 export const GET_USAGE = 'get [options] <key> [range_end]';
 

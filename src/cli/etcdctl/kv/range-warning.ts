@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { quoteGo } from '../../../base/go-format.js';
-import type { Terminal } from '../../frame/terminal/terminal.js';
+import type { Terminal } from '../../terminal/terminal.js';
 
 const GRACE_MILLIS = 2_000;
 

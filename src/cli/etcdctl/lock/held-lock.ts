@@ -8,9 +8,9 @@ import { argumentBytes } from '../../../base/argument-bytes.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { Lock, LockError } from '../../../client/concurrency/lock.js';
 import { Session as Lease } from '../../../client/concurrency/session.js';
+import type { ClientContext } from '../../bases/client-command.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
-import type { ClientContext } from '../../frame/bases/client-command.js';
-import type { Terminal } from '../../frame/terminal/terminal.js';
+import type { Terminal } from '../../terminal/terminal.js';
 import { LeasedWork } from './leased-work.js';
 
 /** etcdctl's message if the lease expires while the command waits for the lock. */

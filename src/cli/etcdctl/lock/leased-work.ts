@@ -6,7 +6,7 @@ import type { Session as Lease } from '../../../client/concurrency/session.js';
 import { deadlineError } from '../../../client/errors.js';
 import type { RangeResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
-import { abortedBySignals, ETCD_SIGNALS } from '../../frame/terminal/interruption.js';
+import { abortedBySignals, ETCD_SIGNALS } from '../../terminal/interruption.js';
 
 /**
  * The waiting that `lock` and `elect` share. Both hold a key that is attached to a lease, so any

@@ -8,8 +8,8 @@ import { aborted } from '../../../base/aborted.js';
 import { heldAt, isLostBefore } from '../../../client/concurrency/key-loss.js';
 import type { Lock } from '../../../client/concurrency/lock.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
-import { ETCD_SIGNALS, ignoringSignals } from '../../frame/terminal/interruption.js';
-import type { Terminal } from '../../frame/terminal/terminal.js';
+import { ETCD_SIGNALS, ignoringSignals } from '../../terminal/interruption.js';
+import type { Terminal } from '../../terminal/terminal.js';
 import type { HeldLock } from './held-lock.js';
 
 interface LossOptions {
@@ -29,7 +29,7 @@ export async function runUnderLock(
   terminal: Terminal,
   { stopsOnLoss, graceMillis }: LossOptions,
 ): Promise<void> {
-  const { runProgram } = await import('../../frame/terminal/run-program.js');
+  const { runProgram } = await import('../../terminal/run-program.js');
   const programEnded = new AbortController();
   const lost = watchForLoss(lock, programEnded.signal, () => {
     const next = stopsOnLoss ? 'stopping the command' : 'the command is still running';

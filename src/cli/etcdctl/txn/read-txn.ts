@@ -3,10 +3,10 @@ import type {
   RequestOp,
   TxnRequest,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { commandUsage } from '../../catalog/help.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
-import { commandUsage } from '../../frame/catalog/help.js';
-import type { LineReader } from '../../frame/terminal/line-reader.js';
-import type { Terminal } from '../../frame/terminal/terminal.js';
+import type { LineReader } from '../../terminal/line-reader.js';
+import type { Terminal } from '../../terminal/terminal.js';
 import { parseCompare } from './compare.js';
 import { parseRequest } from './request.js';
 

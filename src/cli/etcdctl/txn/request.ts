@@ -2,9 +2,9 @@
 
 import type { Flags } from '../../../base/flags/declaration.js';
 import type { RequestOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { ParseError, parseArguments } from '../../args/flag-set.js';
+import { splitWords } from '../../args/tokens.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
-import { ParseError, parseArguments } from '../../frame/args/flag-set.js';
-import { splitWords } from '../../frame/args/tokens.js';
 import { DEL_FLAGS, DEL_USAGE, deleteRequest } from '../kv/del.js';
 import { GET_FLAGS, GET_USAGE, rangeRequest } from '../kv/get.js';
 import { PUT_FLAGS, PUT_USAGE, putRequest } from '../kv/put.js';

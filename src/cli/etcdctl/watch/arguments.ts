@@ -6,8 +6,8 @@
 import { boolFlag, type FlagValues, valueFlag } from '../../../base/flags/declaration.js';
 import { quoteGo } from '../../../base/go-format.js';
 import type { WatchOptions } from '../../../client/watcher.js';
-import type { ParsedArguments } from '../../frame/args/flag-set.js';
-import { keyRange } from '../kv/key-range.js';
+import type { ParsedArguments } from '../../args/flag-set.js';
+import { keyRange } from '../../args/key-range.js';
 
 export const WATCH_FLAGS = {
   interactive: boolFlag('read watch commands from standard input', { short: 'i' }),

@@ -1,11 +1,11 @@
 import { utf8Stream } from '../../../base/decode-text.js';
 import type { Client } from '../../../client/client.js';
+import { ParseError, parseArguments } from '../../args/flag-set.js';
+import { splitWords } from '../../args/tokens.js';
 import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
-import { ParseError, parseArguments } from '../../frame/args/flag-set.js';
-import { splitWords } from '../../frame/args/tokens.js';
-import { LineReader } from '../../frame/terminal/line-reader.js';
-import type { Terminal } from '../../frame/terminal/terminal.js';
 import type { Printer } from '../../output/printer.js';
+import { LineReader } from '../../terminal/line-reader.js';
+import type { Terminal } from '../../terminal/terminal.js';
 import {
   WATCH_FLAGS,
   WatchArgumentError,

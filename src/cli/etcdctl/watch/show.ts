@@ -2,11 +2,11 @@ import { quoteGo } from '../../../base/go-format.js';
 import { errorText } from '../../../client/errors.js';
 import { isProgress, type Watcher } from '../../../client/watcher.js';
 import { type Event, Event_EventType } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { quoteWords } from '../../args/quote-words.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
-import { quoteWords } from '../../frame/args/quote-words.js';
-import type { Terminal } from '../../frame/terminal/terminal.js';
 import { blocksOf } from '../../output/output.js';
 import type { Printer } from '../../output/printer.js';
+import type { Terminal } from '../../terminal/terminal.js';
 
 /**
  * Prints the events of the command `watch` until the watch ends. If the user has named a program
@@ -42,7 +42,7 @@ async function runForEvent(
   terminal: Terminal,
 ): Promise<void> {
   const type = event.type === Event_EventType.DELETE ? 'DELETE' : 'PUT';
-  const { runProgram } = await import('../../frame/terminal/run-program.js');
+  const { runProgram } = await import('../../terminal/run-program.js');
   const failure = await runProgram(words, {
     ...terminal.environment,
     ETCD_WATCH_REVISION: String(revision),

@@ -4,11 +4,11 @@ import type { WatchOptions } from '../../../client/watcher.js';
 import { ClusterSource } from '../../../tools/sources/cluster-source.js';
 import type { Moment } from '../../../tools/sources/time/moment.js';
 import { TimeReport } from '../../../tools/sources/time/time-report.js';
+import type { ClientContext } from '../../bases/client-command.js';
 import { decodeOptions } from '../../decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
-import type { ClientContext } from '../../frame/bases/client-command.js';
-import type { Terminal } from '../../frame/terminal/terminal.js';
 import { noticesOn } from '../../sources/named-source.js';
+import type { Terminal } from '../../terminal/terminal.js';
 
 /**
  * Returns the first revision that may have been made after a time.

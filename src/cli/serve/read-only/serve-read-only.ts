@@ -19,14 +19,14 @@ import type { ServeEnd, ServeHost } from '../../../server/serve.js';
 import { damageShortfall } from '../../../tools/sources/completeness.js';
 import { withSource } from '../../../tools/sources/open/open-source.js';
 import { copyData } from '../../../tools/sources/read-only-copy.js';
+import { parseArguments } from '../../args/flag-set.js';
 import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
 import { stateOfSource } from '../../files/member-state.js';
-import { parseArguments } from '../../frame/args/flag-set.js';
-import { ProgressLine } from '../../frame/terminal/progress-line.js';
-import type { Terminal } from '../../frame/terminal/terminal.js';
 import { namedSource } from '../../sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../sources/source-flags.js';
 import { privacyOf } from '../../sources/source-privacy.js';
+import { ProgressLine } from '../../terminal/progress-line.js';
+import type { Terminal } from '../../terminal/terminal.js';
 
 const NAME = 'default';
 /** A member must have a peer URL. This one is never contacted, because the server has no peers. */

@@ -5,11 +5,11 @@ import { isClusterEvent } from '../../../tools/read/wal-view/member-survey.js';
 import type { DescribedEntry, WalView } from '../../../tools/read/wal-view/wal-view.js';
 import { isExact, type TimeBounds } from '../../../tools/sources/time/chronology.js';
 import { timeText } from '../../../tools/sources/time/moment.js';
-import { fillLines } from '../../frame/catalog/wrap.js';
-import type { Terminal } from '../../frame/terminal/terminal.js';
+import { fillLines } from '../../catalog/wrap.js';
 import { clipped, clippedInMiddle, textWidth } from '../../output/text-width.js';
 import { briefFields } from '../../read/action-lines.js';
 import { fieldsText, fittedFields } from '../../read/fields-text.js';
+import type { Terminal } from '../../terminal/terminal.js';
 import {
   leaseEndWords,
   leaseWords,

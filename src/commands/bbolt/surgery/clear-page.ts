@@ -1,7 +1,7 @@
 import { valueFlag } from '../../../base/flags/declaration.js';
 import { clampToSafe } from '../../../base/flags/flag-values.js';
-import { OUTPUT_FLAG, SurgeryCommand } from '../../../cli/files/bbolt/surgery-command.js';
-import type { ParsedArguments } from '../../../cli/frame/args/flag-set.js';
+import type { ParsedArguments } from '../../../cli/args/flag-set.js';
+import { OUTPUT_FLAG, SurgeryCommand } from '../../../cli/bases/surgery-command.js';
 import { clearElements } from '../../../tools/files/surgery/edit-pages.js';
 
 const FLAGS = { ...OUTPUT_FLAG, pageId: valueFlag('uint', '0', 'number of the page to empty') };

@@ -1,11 +1,7 @@
 import { valueFlag } from '../../../base/flags/declaration.js';
 import { clampToSafe } from '../../../base/flags/flag-values.js';
-import {
-  OUTPUT_FLAG,
-  SurgeryCommand,
-  surgeryFailure,
-} from '../../../cli/files/bbolt/surgery-command.js';
-import type { ParsedArguments } from '../../../cli/frame/args/flag-set.js';
+import type { ParsedArguments } from '../../../cli/args/flag-set.js';
+import { OUTPUT_FLAG, SurgeryCommand, surgeryFailure } from '../../../cli/bases/surgery-command.js';
 import { copyPage } from '../../../tools/files/surgery/edit-pages.js';
 import { storesFreelist } from '../../../tools/files/surgery/meta-record.js';
 

@@ -1,5 +1,5 @@
-import { OUTPUT_FLAG, SurgeryCommand } from '../../../cli/files/bbolt/surgery-command.js';
-import type { ParsedArguments } from '../../../cli/frame/args/flag-set.js';
+import type { ParsedArguments } from '../../../cli/args/flag-set.js';
+import { OUTPUT_FLAG, SurgeryCommand } from '../../../cli/bases/surgery-command.js';
 import { revertMetaPage } from '../../../tools/files/surgery/edit-pages.js';
 
 /**

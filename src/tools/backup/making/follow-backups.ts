@@ -4,19 +4,19 @@ import { pause } from '../../../base/platform/time/pause.js';
 import { requireNoShortfall, type Shortfall } from '../../../base/shortfall.js';
 import type { ToolError } from '../../../base/tool-error.js';
 import { StoreError } from '../../stores/store.js';
+import { Follower } from '../following/follower.js';
+import type { FollowerOptions } from '../following/follower-options.js';
 import type { Manifest } from '../manifest.js';
 import { backupOutcome } from '../metrics/backup-metrics.js';
 import type { OutcomeRecorder } from '../metrics/outcome-recorder.js';
 import type { Pruned } from '../retention/prune.js';
 import { NO_WINDOW_WARNING } from '../retention/retention.js';
-import { Follower } from '../segments/follower.js';
-import type { FollowerOptions } from '../segments/follower-options.js';
 import { backupShortfalls } from './backup-shortfalls.js';
 import type { BackupJob } from './job.js';
 import { applyRetention, type BackupEvent, type BackupRun, makeBackup } from './make-backup.js';
 
 /*
- * The backup follower itself (`segments/follower.ts`) receives and stores changes. This file gives
+ * The backup follower itself (`following/follower.ts`) receives and stores changes. This file gives
  * it what it needs besides: full backups, pruning, metrics, warnings that are not repeated, and a
  * time limit for stopping.
  */

@@ -5,11 +5,11 @@ import type { Client } from '../../../client/client.js';
 import type { HttpServer } from '../../../client/http-request.js';
 import type { FollowStatus } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { BackupStore } from '../../stores/store.js';
+import type { FollowerEvent } from '../following/follower-options.js';
+import { MemberChoice } from '../following/member-choice.js';
+import { GaveUpError } from '../following/outage.js';
+import { CALL_MILLIS } from '../following/users-watch.js';
 import { OutcomeRecorder } from '../metrics/outcome-recorder.js';
-import type { FollowerEvent } from '../segments/follower-options.js';
-import { MemberChoice } from '../segments/member-choice.js';
-import { GaveUpError } from '../segments/outage.js';
-import { CALL_MILLIS } from '../segments/users-watch.js';
 import { type FollowJob, followBackups } from './follow-backups.js';
 import { type BackupSettings, openJob } from './job.js';
 

@@ -3,9 +3,9 @@ import type { FileHandle } from '../../../base/platform/files/fs.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import type { BackupStore } from '../../stores/store.js';
+import { planWith } from '../rebuilding/recovery-plan.js';
 import { type UnpackSettings, unpackPlan } from '../restore/recovered-snapshot.js';
 import type { Chain } from '../segments/chain.js';
-import { planWith } from '../segments/recovery-plan.js';
 
 export interface BackupAccess extends UnpackSettings {
   readonly store: BackupStore;

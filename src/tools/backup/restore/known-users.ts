@@ -1,7 +1,7 @@
 import type { Shortfall } from '../../../base/shortfall.js';
 import { isFromRelease02OrEarlier, type Manifest } from '../manifest.js';
+import { plansFor } from '../rebuilding/recovery-plan.js';
 import { type Chain, furthestOf, revisionFlags } from '../segments/chain.js';
-import { plansFor } from '../segments/recovery-plan.js';
 import { isEmptySegment } from '../segments/segment.js';
 
 /*

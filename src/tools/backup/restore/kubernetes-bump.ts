@@ -12,7 +12,7 @@ import { isSafeBump, safeRevisionBump } from '../../files/snapshot-restore/revis
 import { storedMembers } from '../../files/snapshot-restore/stored-members.js';
 import { hasKubernetesData } from '../kubernetes-data.js';
 import type { Manifest } from '../manifest.js';
-import { planWith } from '../segments/recovery-plan.js';
+import { planWith } from '../rebuilding/recovery-plan.js';
 import { readProblem } from '../timelines/stored-rows.js';
 import { restorableChains } from '../timelines.js';
 import { type RecoveredSnapshot, unpackPlan } from './recovered-snapshot.js';

@@ -7,7 +7,7 @@ import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { Spool } from '../../../../src/base/platform/files/spool.js';
 import { temporaryDirectory } from '../../../../src/base/platform/files/temporary-directory.js';
 import { replaceFile } from '../../../../src/base/platform/files/whole-file.js';
-import type { Terminal } from '../../../../src/cli/frame/terminal/terminal.js';
+import type { Terminal } from '../../../../src/cli/terminal/terminal.js';
 import { withRepeatableInput } from '../../../../src/cli/write/repeatable-input.js';
 import { openScratchBackend } from '../../../../src/tools/replay/state/replayed-file.js';
 import { tempDir, useOwnTmpdir } from '../../../support/temp-dir.js';

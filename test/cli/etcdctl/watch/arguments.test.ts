@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { parseArguments } from '../../../../src/cli/args/flag-set.js';
 import {
   WATCH_FLAGS,
   WatchArgumentError,
@@ -6,7 +7,6 @@ import {
   watchEnvironment,
   watchOptions,
 } from '../../../../src/cli/etcdctl/watch/arguments.js';
-import { parseArguments } from '../../../../src/cli/frame/args/flag-set.js';
 
 const NOTHING = { key: '', rangeEnd: '' };
 

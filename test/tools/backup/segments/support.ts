@@ -3,13 +3,13 @@ import { newPartPath } from '../../../../src/base/platform/files/temporary-names
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import type { RecoveryTarget } from '../../../../src/base/recovery-target.js';
 import type { Client } from '../../../../src/client/client.js';
-import { Follower } from '../../../../src/tools/backup/segments/follower.js';
-import type { FollowerEvent } from '../../../../src/tools/backup/segments/follower-options.js';
-import { rebuildDatabase } from '../../../../src/tools/backup/segments/rebuild-database.js';
+import { Follower } from '../../../../src/tools/backup/following/follower.js';
+import type { FollowerEvent } from '../../../../src/tools/backup/following/follower-options.js';
+import { rebuildDatabase } from '../../../../src/tools/backup/rebuilding/rebuild-database.js';
 import {
   planRecovery,
   type RecoveryPlan,
-} from '../../../../src/tools/backup/segments/recovery-plan.js';
+} from '../../../../src/tools/backup/rebuilding/recovery-plan.js';
 import { unpackBackup } from '../../../../src/tools/backup/unpacking/unpack.js';
 import type {
   DecryptionKeys,

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { inspect } from 'node:util';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { isPrivateLine } from '../../../../src/cli/frame/batch/prompt-history.js';
+import { isPrivateLine } from '../../../../src/cli/program/batch/prompt-history.js';
 import { commandLine } from '../../../../src/server/config/command-line.js';
 import { backupStatus } from '../../../../src/tools/backup/listing/backup-status.js';
 import { withoutSecrets } from '../../../../src/tools/doctor/collect/settings/secrets.js';

@@ -1,6 +1,6 @@
-import { OpenSegment } from '../../../../src/tools/backup/segments/open-segment.js';
+import { OpenSegment } from '../../../../src/tools/backup/following/open-segment.js';
+import { SegmentWriter } from '../../../../src/tools/backup/following/segment-writer.js';
 import type { Position } from '../../../../src/tools/backup/segments/segment.js';
-import { SegmentWriter } from '../../../../src/tools/backup/segments/segment-writer.js';
 import type { EncryptionKeys } from '../../../../src/tools/encryption/encryption-keys.js';
 import { keyRow } from '../../files/support.js';
 import { backup, type Listed, timeOf } from './listing.js';

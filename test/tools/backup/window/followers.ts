@@ -3,13 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { onTestFinished, vi } from 'vitest';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { Client } from '../../../../src/client/client.js';
+import { ChangeTimes } from '../../../../src/tools/backup/following/change-times.js';
+import type { FollowerEvent } from '../../../../src/tools/backup/following/follower-options.js';
 import {
   type FollowJob,
   followBackups,
 } from '../../../../src/tools/backup/making/follow-backups.js';
 import { OutcomeRecorder } from '../../../../src/tools/backup/metrics/outcome-recorder.js';
-import { ChangeTimes } from '../../../../src/tools/backup/segments/change-times.js';
-import type { FollowerEvent } from '../../../../src/tools/backup/segments/follower-options.js';
 import { memberSource } from '../../../../src/tools/files/snapshots/snapshot-source.js';
 import { openStore } from '../../../../src/tools/stores/open-store.js';
 import { type BackupStore, StoreError } from '../../../../src/tools/stores/store.js';

@@ -7,8 +7,8 @@ import {
   laterNames,
 } from '../../../../src/tools/backup/backup-order.js';
 import { clockWarning, laterOrphan } from '../../../../src/tools/backup/inventory.js';
+import { planRecovery } from '../../../../src/tools/backup/rebuilding/recovery-plan.js';
 import type { Chain } from '../../../../src/tools/backup/segments/chain.js';
-import { planRecovery } from '../../../../src/tools/backup/segments/recovery-plan.js';
 import { historyChanges } from '../../../../src/tools/backup/timelines.js';
 import { windowProblems } from '../../../../src/tools/backup/window.js';
 import { backup, DAY, dayOf, type Listed, listing, nameOf, timeOf } from './listing.js';

@@ -1,10 +1,10 @@
 import { nodeFs } from '../../../../base/platform/files/node-fs.js';
+import type { ParsedArguments } from '../../../../cli/args/flag-set.js';
 import {
   OUTPUT_FLAG,
   SurgeryCommand,
   surgeryFailure,
-} from '../../../../cli/files/bbolt/surgery-command.js';
-import type { ParsedArguments } from '../../../../cli/frame/args/flag-set.js';
+} from '../../../../cli/bases/surgery-command.js';
 import { rebuildFreelist } from '../../../../tools/files/surgery/rebuild-freelist.js';
 
 /**

@@ -1,12 +1,12 @@
 import { valueFlag } from '../../../../base/flags/declaration.js';
 import { parseGoUint } from '../../../../base/flags/flag-values.js';
 import { quoteGo } from '../../../../base/go-format.js';
+import type { ParsedArguments } from '../../../../cli/args/flag-set.js';
 import {
   OUTPUT_FLAG,
   SurgeryCommand,
   surgeryFailure,
-} from '../../../../cli/files/bbolt/surgery-command.js';
-import type { ParsedArguments } from '../../../../cli/frame/args/flag-set.js';
+} from '../../../../cli/bases/surgery-command.js';
 import {
   CHANGEABLE_FIELDS,
   type ChangeableField,

@@ -1,8 +1,8 @@
 import { errorMessage } from '../../../../base/errors.js';
 import { nodeFs } from '../../../../base/platform/files/node-fs.js';
-import { BboltCommand } from '../../../../cli/files/bbolt/bbolt-command.js';
-import { surgeryFailure } from '../../../../cli/files/bbolt/surgery-command.js';
-import type { ParsedArguments } from '../../../../cli/frame/args/flag-set.js';
+import type { ParsedArguments } from '../../../../cli/args/flag-set.js';
+import { BboltCommand } from '../../../../cli/bases/bbolt-command.js';
+import { surgeryFailure } from '../../../../cli/bases/surgery-command.js';
 import { metaFaults } from '../../../../tools/files/surgery/edit-meta.js';
 
 /**
