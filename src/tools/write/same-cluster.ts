@@ -12,7 +12,7 @@ import type { KeySource, SourceRange } from '../sources/source.js';
 /** The lease of the test is revoked at once, so its TTL matters only if the process is killed. */
 const PROBE_LEASE_SECONDS = 600;
 
-export interface Connection {
+interface Connection {
   readonly client: Client;
   readonly callOptions?: (() => CallOptions) | undefined;
 }
