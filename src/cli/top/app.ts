@@ -72,7 +72,7 @@ export class App implements Navigation {
     this.redraw();
   }
 
-  back(): void {
+  #back(): void {
     if (this.#pages.length < 2) return;
     this.#pages.pop()?.close();
     this.#pages.at(-1)?.refresh();
@@ -108,7 +108,7 @@ export class App implements Navigation {
     else if (key === 'ctrl-z') this.#screen.suspend();
     else if (this.#pages.at(-1)?.press(key, this.#pageSize()) !== true) {
       if (key === 'q') this.#quit();
-      if (key === 'backspace' || key === 'left' || key === 'escape') this.back();
+      if (key === 'backspace' || key === 'left' || key === 'escape') this.#back();
     }
     this.redraw();
   }

@@ -28,7 +28,6 @@ export interface Page {
 /** The methods that pages call to change the screen. */
 export interface Navigation {
   open(page: Page): void;
-  back(): void;
   /** Draws the current page again. */
   redraw(): void;
 }

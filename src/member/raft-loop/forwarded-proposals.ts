@@ -4,7 +4,6 @@ import type { Message } from '../../raft/types.js';
 
 interface Waiting {
   readonly message: Message;
-  readonly bytes: number;
   readonly deadlineMillis: number;
 }
 
@@ -40,7 +39,7 @@ export class ForwardedProposals {
     if (this.#bytes > 0 && this.#bytes + bytes > this.#maxBytes) return;
     this.#bytes += bytes;
     const deadlineMillis = this.#clock.monotonicMillis() + this.#timeoutMillis;
-    this.#waiting.push({ message, bytes, deadlineMillis });
+    this.#waiting.push({ message, deadlineMillis });
   }
 
   /** Removes all proposals and returns, in order, those that have not timed out. */

@@ -265,15 +265,6 @@ export class LmdbFile {
     return undefined;
   }
 
-  /**
-   * Returns the bytes of any page.
-   *
-   * @throws LmdbFileError if the file ends before the end of the page
-   */
-  rawPage(number: number): Promise<LmdbPage> {
-    return this.#read(number, this.#windows);
-  }
-
   async #read(number: number, windows: FileWindows): Promise<LmdbPage> {
     const bytes = await windows.read(number * LMDB_PAGE_BYTES, LMDB_PAGE_BYTES);
     const page = { file: this.path, number, bytes };

@@ -123,10 +123,6 @@ export class ReadableDatabase {
     return this.#replaced.length;
   }
 
-  get path(): string {
-    return this.#database.path;
-  }
-
   /**
    * Runs `work`. If the database is changed meanwhile or turns out to be damaged, replaces it and
    * runs `work` again.

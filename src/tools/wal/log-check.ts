@@ -9,7 +9,6 @@ import {
   type HardState,
   RecordType,
   type SnapshotRecord,
-  type WalIdentity,
 } from '../../storage/wal/record-types.js';
 
 /*
@@ -51,12 +50,6 @@ export class LogCheck {
   /** Index of the last entry, or of a snapshot that replaced the whole log. */
   get lastIndex(): number {
     return this.#lastIndex;
-  }
-
-  /** The member id and the cluster id; both are zero if the log has no metadata. */
-  get identity(): WalIdentity {
-    if (this.#metadata === undefined) return { memberId: 0n, clusterId: 0n };
-    return decodeWalIdentity(this.#metadata);
   }
 
   get extent(): LogExtent {

@@ -8,12 +8,7 @@ import type {
   LogDamage as DamagedPart,
   ScannedRecord,
 } from '../../storage/offline/scan-records.js';
-import {
-  decodeLogEntry,
-  type HardState,
-  RecordType,
-  type WalIdentity,
-} from '../../storage/wal/record-types.js';
+import { decodeLogEntry, type HardState, RecordType } from '../../storage/wal/record-types.js';
 import { checkSnapshots, type SnapshotFacts } from './check-snapshots.js';
 import { Contradiction, LogCheck, type LogExtent } from './log-check.js';
 
@@ -59,7 +54,6 @@ export interface LogVerdict {
   /** Readable records after the damage, in the same file. */
   readonly behind: RecordsBehind | undefined;
   readonly segments: readonly SegmentFacts[];
-  readonly identity: WalIdentity;
   /** The entries before the damage. */
   readonly extent: LogExtent;
   readonly hardState: HardState;
@@ -161,7 +155,6 @@ async function verdictOf(
       records,
       usedBytes,
     })),
-    identity: outline.identity,
     extent: check.extent,
     hardState: check.hardState,
     snapshots: found?.snapshots,

@@ -22,7 +22,7 @@ beforeAll(async () => {
   etcd = await startEtcd();
   client = new Client({ endpoints: [etcd.endpoint] });
   context = {
-    navigation: { open: (page) => opened.push(page), back: () => {}, redraw: () => {} },
+    navigation: { open: (page) => opened.push(page), redraw: () => {} },
     source: new ClusterSource({ client, name: 'test' }),
     watches: client.watch,
     showSecrets: false,

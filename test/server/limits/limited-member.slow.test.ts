@@ -137,7 +137,7 @@ it('limits a user, whom only root sees in the command and in top', async () => {
     expect.objectContaining({ user: 'eve', refusals: 1, requests: 3, requests_per_second: 0 }),
   );
   const page = clientsPage({
-    navigation: { open: () => {}, back: () => {}, redraw: () => {} },
+    navigation: { open: () => {}, redraw: () => {} },
     endpoints: () => [etcd.endpoint],
     connect: async () => ({ client: root, close: () => {} }),
     callOptions: () => ({}),

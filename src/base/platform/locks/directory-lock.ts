@@ -19,7 +19,6 @@ export class DirectoryLockedError extends Error {
 }
 
 export interface DirectoryLock {
-  readonly directory: string;
   /** Releases the directory. Further calls do nothing. */
   release(): Promise<void>;
 }
@@ -52,7 +51,7 @@ export async function acquireDirectoryLock(directory: string): Promise<Directory
   const path = resolve(directory);
   const release = await (IS_WINDOWS ? lockOnWindows(path) : lockOnUnix(path));
   let released: Promise<void> | undefined;
-  return { directory: path, release: () => (released ??= release()) };
+  return { release: () => (released ??= release()) };
 }
 
 /**

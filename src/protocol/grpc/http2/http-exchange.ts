@@ -17,7 +17,6 @@ const BODY_BUFFER_BYTES = 64 * 1024;
  * A plain HTTP request. It implements the part of Node's `IncomingMessage` that the handlers use.
  */
 class ExchangeRequest extends Readable implements CountedBody {
-  readonly httpVersion = '2.0';
   readonly method: string;
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
@@ -68,18 +67,6 @@ class ExchangeResponse extends Writable {
   setHeader(name: string, value: OutgoingHttpHeader): this {
     this.#fields.set(name.toLowerCase(), value);
     return this;
-  }
-
-  getHeader(name: string): OutgoingHttpHeader | undefined {
-    return this.#fields.get(name.toLowerCase());
-  }
-
-  hasHeader(name: string): boolean {
-    return this.#fields.has(name.toLowerCase());
-  }
-
-  removeHeader(name: string): void {
-    this.#fields.delete(name.toLowerCase());
   }
 
   writeHead(status: number, headers: OutgoingHttpHeaders = {}): this {

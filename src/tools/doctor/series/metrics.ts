@@ -136,8 +136,6 @@ export function observations(
 /** The observations of a histogram that lie above one of its bucket limits. */
 export interface Tail {
   readonly count: number;
-  /** Their share of all observations. */
-  readonly share: number;
   /** A lower bound of their sum. Since each limit is twice the last, it is at least half the sum. */
   readonly seconds: number;
 }
@@ -157,7 +155,7 @@ export function tailOf(samples: Samples, name: string, seconds: number): Tail {
   const parts = buckets
     .slice(0, -1)
     .map(([limit, below], at) => limit * ((buckets[at + 1]?.[1] ?? below) - below));
-  return { count, share: count / Math.max(all, 1), seconds: parts.reduce((a, b) => a + b, 0) };
+  return { count, seconds: parts.reduce((a, b) => a + b, 0) };
 }
 
 function bucketLimit(key: string): number {
