@@ -1,5 +1,5 @@
 import type { Logger } from '../base/logger.js';
-import type { MemberUrl } from '../protocol/net/address.js';
+import { isSecure, type MemberUrl } from '../protocol/net/address.js';
 import type { WatchedFile } from '../protocol/tls/server/expiry-watch.js';
 import { prepareListenerTls, withAddressCheck } from '../protocol/tls/server/listener-tls.js';
 import type { ListenerTls } from '../protocol/tls/server/tls-acceptor.js';
@@ -86,11 +86,6 @@ export async function bindListeners(group: ListenerGroup): Promise<string[]> {
     addresses.push(address);
   }
   return addresses;
-}
-
-/** Whether the scheme of a URL requires TLS. */
-function isSecure({ scheme }: MemberUrl): boolean {
-  return scheme === 'https' || scheme === 'unixs';
 }
 
 function addressOf({ scheme, host, path }: MemberUrl): string {

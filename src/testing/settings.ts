@@ -1,6 +1,7 @@
 import { join, resolve } from 'node:path';
 import { GoHelpRequested } from '../base/go-flags.js';
 import type { Logger } from '../base/logger.js';
+import { isSecure } from '../protocol/net/address.js';
 import { parseUrlList } from '../protocol/net/urls.js';
 import { parseServerConfig } from '../server/config/parse-server-config.js';
 import type { ServerConfig } from '../server/config/server-config.js';
@@ -171,9 +172,7 @@ export class TestSettings {
     if (port) refuse(this.#given(/^listen-client-urls$/), 'together with a port');
     if (tls) {
       refuse(this.#given(/^(auto-tls|(cert|key|trusted-ca)-file)$/), 'with generated certificates');
-      const isPlain = this.#flags
-        .urls('listen-client-urls')
-        .some(({ scheme }) => !isSecure(scheme));
+      const isPlain = this.#flags.urls('listen-client-urls').some((url) => !isSecure(url));
       if (isPlain) refuse(this.#given(/^listen-client-urls$/), 'with TLS unless it has https');
     }
     if (typeof storage === 'object') {
@@ -253,10 +252,10 @@ export class TestSettings {
   #reportUnusedIn(config: ServerConfig): void {
     const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls, listenPeerUrls } = config;
     const clientUrls = [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls];
-    if (!clientUrls.some(({ scheme }) => isSecure(scheme))) {
+    if (!clientUrls.some(isSecure)) {
       this.#reportUnused(this.#given(CLIENT_TLS), 'clients are served without TLS');
     }
-    if (!listenPeerUrls.some(({ scheme }) => isSecure(scheme))) {
+    if (!listenPeerUrls.some(isSecure)) {
       this.#reportUnused(this.#given(/^peer-/), 'members are served without TLS');
     }
     if (!CAN_REUSE_PORT) {
@@ -288,10 +287,6 @@ export function withBoundPorts(config: ServerConfig, addresses: readonly string[
     /^https?:.*:0$/.test(url.text) ? parseUrlList(`${url.scheme}://${addresses[at]}`) : url,
   );
   return { ...config, listenClientUrls };
-}
-
-function isSecure(scheme: string): boolean {
-  return scheme === 'https' || scheme === 'unixs';
 }
 
 function isWithin(value: number, lowest: number, highest: number): boolean {

@@ -1,5 +1,5 @@
-import { isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { isKnownDirectory } from '../../base/platform/files/whole-file.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
 import type { Terminal } from '../terminal/terminal.js';
 
@@ -12,19 +12,9 @@ export async function warnOfLag(
   path: string,
   terminal: Pick<Terminal, 'error'>,
 ): Promise<void> {
-  if (await isDirectory(path)) return;
+  if (await isKnownDirectory(nodeFs, path)) return;
   const { lastingLagOf, lagText } = await import('../../tools/replay/examination/database-lag.js');
   const lag = await lastingLagOf(nodeFs, path);
   const words = { path, name: source.name, readsWal: false };
   if (lag !== undefined) terminal.error(`Warning: ${source.withName(lagText(lag, words))}\n`);
-}
-
-async function isDirectory(path: string): Promise<boolean> {
-  try {
-    return (await nodeFs.stat(path))?.isDirectory === true;
-  } catch (error) {
-    // The command opens the path next, and reports this in its own words.
-    if (isSystemError(error)) return false;
-    throw error;
-  }
 }

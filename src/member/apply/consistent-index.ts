@@ -1,6 +1,7 @@
 import { BOOTSTRAP_TERM } from '../../raft/bootstrap.js';
 import type { Entry } from '../../raft/types.js';
 import type { Backend } from '../../storage/backend/backend.js';
+import { numberRow } from '../../storage/backend/row-form.js';
 import {
   decodeFingerprint,
   type EntryFingerprint,
@@ -127,8 +128,8 @@ export class ConsistentIndex {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#index !== this.#storedIndex) {
       this.#storedIndex = this.#index;
-      this.#backend.put('meta', META.appliedIndex.key, numberBytes(this.#index));
-      if (this.#term > 0) this.#backend.put('meta', META.term.key, numberBytes(this.#term));
+      this.#backend.put('meta', META.appliedIndex.key, numberRow(this.#index));
+      if (this.#term > 0) this.#backend.put('meta', META.term.key, numberRow(this.#term));
       if (this.#lastRequest !== undefined) {
         this.#backend.put('meta', FINGERPRINT_KEY, encodeFingerprint(this, this.#lastRequest));
       }
@@ -143,10 +144,4 @@ export class ConsistentIndex {
 /** Returns the index of the last entry whose changes a database has. */
 export function storedIndexOf(database: Pick<Backend, 'get'>): number {
   return readMeta(database, META.appliedIndex) ?? 0;
-}
-
-function numberBytes(value: number): Buffer {
-  const bytes = Buffer.alloc(8);
-  bytes.writeBigUInt64BE(BigInt(value));
-  return bytes;
 }

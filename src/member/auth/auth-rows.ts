@@ -1,5 +1,6 @@
 import { Role, User } from '../../protocol/proto/gen/authpb/auth.js';
 import type { Backend } from '../../storage/backend/backend.js';
+import { numberRow } from '../../storage/backend/row-form.js';
 
 const ENABLED_KEY = Buffer.from('authEnabled');
 const REVISION_KEY = Buffer.from('authRevision');
@@ -39,9 +40,7 @@ export class AuthRows {
   }
 
   putRevision(revision: number): void {
-    const row = Buffer.alloc(8);
-    row.writeBigUInt64BE(BigInt(revision));
-    this.#backend.put('auth', REVISION_KEY, row);
+    this.#backend.put('auth', REVISION_KEY, numberRow(revision));
   }
 
   putUser(user: User): void {

@@ -82,3 +82,8 @@ export interface MemberUrl {
 export function isIpAddress(host: string): boolean {
   return isIP(host) !== 0 && !host.includes('%');
 }
+
+/** Whether the scheme of a URL requires TLS. */
+export function isSecure({ scheme }: MemberUrl): boolean {
+  return scheme === 'https' || scheme === 'unixs';
+}

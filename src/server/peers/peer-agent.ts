@@ -4,7 +4,7 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { toError } from '../../base/errors.js';
 import type { Clock } from '../../base/platform/time/clock.js';
-import { type MemberUrl, splitHostPort } from '../../protocol/net/address.js';
+import { isSecure, type MemberUrl, splitHostPort } from '../../protocol/net/address.js';
 import { parseMemberUrl } from '../../protocol/net/urls.js';
 import { putInGoWords } from '../../protocol/tls/go-tls-errors.js';
 import {
@@ -133,10 +133,9 @@ export class PeerAgents {
    */
   readonly requestOptions = (url: string, ownConnection = false): https.RequestOptions => {
     const parsed = parseMemberUrl(url);
-    const isSecure = parsed.scheme === 'https' || parsed.scheme === 'unixs';
-    const pair = isSecure ? this.#secure : this.#plain;
+    const pair = isSecure(parsed) ? this.#secure : this.#plain;
     return {
-      protocol: isSecure ? 'https:' : 'http:',
+      protocol: isSecure(parsed) ? 'https:' : 'http:',
       agent: ownConnection ? pair.own : pair.kept,
       ...targetOf(parsed),
     };

@@ -9,7 +9,7 @@ import type { ClientTlsOptions } from '../../client/transport/connection-options
 import { Clients, clientMemory } from '../../protocol/grpc/clients/clients.js';
 import { Http2Transport } from '../../protocol/grpc/http2/http2-transport.js';
 import type { Http2Listener } from '../../protocol/grpc/transport-options.js';
-import type { MemberUrl } from '../../protocol/net/address.js';
+import { isSecure, type MemberUrl } from '../../protocol/net/address.js';
 import { parseMemberUrl } from '../../protocol/net/urls.js';
 import { prepareListenerTls } from '../../protocol/tls/server/listener-tls.js';
 import type { ListenerTls } from '../../protocol/tls/server/tls-acceptor.js';
@@ -151,7 +151,7 @@ async function start(
   cleanups.add(() => scrapes.close(0));
   if (flags['metrics-addr'] !== '') {
     const url = metricsUrl(flags['metrics-addr'], listenerTls);
-    await scrapes.listen(url, url.scheme.endsWith('s') ? listenerTls : undefined);
+    await scrapes.listen(url, isSecure(url) ? listenerTls : undefined);
     logger.info('gRPC proxy listening for metrics', { address: url.text });
   }
 
@@ -248,7 +248,7 @@ async function startProfiles(logger: Logger): Promise<PprofEndpoints> {
 
 function metricsUrl(text: string, tls: ListenerTls | undefined): MemberUrl {
   const url = parseMemberUrl(text);
-  if (url.scheme.endsWith('s') && tls === undefined) {
+  if (isSecure(url) && tls === undefined) {
     throw new ProxyStartError(
       `cannot listen on TLS for ${url.host}: KeyFile and CertFile are not presented`,
     );

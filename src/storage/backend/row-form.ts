@@ -13,3 +13,10 @@ export function rowNumber(value: Buffer): bigint {
   }
   return value.readBigUInt64BE(0);
 }
+
+/** Encodes a number as an 8-byte value. */
+export function numberRow(value: number): Buffer {
+  const bytes = Buffer.alloc(NUMBER_BYTES);
+  bytes.writeBigUInt64BE(BigInt(value));
+  return bytes;
+}

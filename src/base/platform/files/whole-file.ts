@@ -295,3 +295,13 @@ function renamingError(path: string): (error: unknown) => never {
     throw error;
   };
 }
+
+/** False also if the system refuses to tell. Whoever opens the path next reports that. */
+export async function isKnownDirectory(fs: Fs, path: string): Promise<boolean> {
+  try {
+    return (await fs.stat(path))?.isDirectory === true;
+  } catch (error) {
+    if (isSystemError(error)) return false;
+    throw error;
+  }
+}

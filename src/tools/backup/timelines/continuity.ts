@@ -25,7 +25,7 @@ import {
 } from '../timelines.js';
 import { type NewBackup as NewSnapshot, predecessorsOf } from './predecessors.js';
 import { hasCompactedPut, lastCreations, lastRows, matchSamples, RowSample } from './row-sample.js';
-import { changeRows, readProblem, type StoreReading } from './stored-rows.js';
+import { changeRows, type StoreReading, unlessUnreadable } from './stored-rows.js';
 
 /*
  * Decides whether a new backup continues the newest stored state of its cluster, or begins a
@@ -235,12 +235,4 @@ async function hashesToCompare(
   if (newest !== undefined) return { hashes: ofRows, proof: agreement(newest) };
   const creations = await lastCreations(fs, snapshot, end.revision);
   return { hashes: inChanges(creations.map(([revision, key]) => [revision, crc32c(key)])) };
-}
-
-/**
- * Returns undefined if a file cannot be read. That must not stop a backup, nor a read of other
- * files. Whoever needs the file's changes meets the error again, and reports it.
- */
-function unlessUnreadable(comparison: Promise<boolean>): Promise<boolean | undefined> {
-  return comparison.catch((error: unknown) => void readProblem(error));
 }

@@ -7,7 +7,7 @@ import { readHistory } from '../segments/history.js';
 import { isEmptySegment } from '../segments/segment.js';
 import { SegmentReader } from '../segments/segment-store.js';
 import { restorableChains, type StoreTimeline } from '../timelines.js';
-import { readProblem, type StoreReading } from './stored-rows.js';
+import { type StoreReading, unlessUnreadable } from './stored-rows.js';
 
 /*
  * Finds out whether a timeline ends without keys because all were deleted. Unlike a reset
@@ -43,15 +43,16 @@ export async function findEmptied(
 ): Promise<Emptied | undefined> {
   const chains = withoutDoubtful(restorableChains(timeline));
   const newest = furthestOf(chains);
-  if (newest === undefined || (await ifReadable(endsWithKey(newest, reading)))) return undefined;
-  const own = await ifReadable(countKeys(newest, reading));
+  if (newest === undefined || (await unlessUnreadable(endsWithKey(newest, reading))))
+    return undefined;
+  const own = await unlessUnreadable(countKeys(newest, reading));
   if (own?.keys !== 0) return undefined;
   let searched = 0;
   for (const before of [newest, ...chains.filter((chain) => chain !== newest).reverse()]) {
     const { manifest, end } = before;
     const isSearched = end.revision > manifest.revision && searched++ < MAX_SEARCHED_CHAINS;
     const count =
-      before === newest ? own : isSearched && (await ifReadable(countKeys(before, reading)));
+      before === newest ? own : isSearched && (await unlessUnreadable(countKeys(before, reading)));
     const lastPut = count ? count.lastPut : undefined;
     if (lastPut === undefined && readableKeys(manifest) === 0) continue;
     const revision = lastPut ?? manifest.revision;
@@ -99,9 +100,4 @@ async function countKeys(
     }
   }
   return { keys, lastPut };
-}
-
-/** Returns undefined if a file is damaged or refused, or its key is missing. */
-function ifReadable<T>(reading: Promise<T>): Promise<T | undefined> {
-  return reading.catch((error: unknown) => void readProblem(error));
 }

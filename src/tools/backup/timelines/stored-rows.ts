@@ -138,6 +138,14 @@ export function readProblem(error: unknown): string {
   throw error;
 }
 
+/**
+ * Returns undefined if a file cannot be read. That must not stop a backup, nor a read of other
+ * files. Whoever needs the file's changes meets the error again, and reports it.
+ */
+export function unlessUnreadable<T>(reading: Promise<T>): Promise<T | undefined> {
+  return reading.catch((error: unknown) => void readProblem(error));
+}
+
 function hashedRow(row: Row): HashedRow {
   const [rowKey, value] = row;
   return {

@@ -7,6 +7,7 @@
 import type { FirstMember } from '../../../member/bootstrap/new-member.js';
 import { FollowState } from '../../../protocol/proto/gen/etcdkitpb/follow.js';
 import { BUCKETS, type Bucket, type Row, type RowBatch } from '../../../storage/backend/backend.js';
+import { numberRow } from '../../../storage/backend/row-form.js';
 import type { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { type DatabaseRowsOptions, databaseRows } from '../../../storage/bbolt/database-rows.js';
 import { FOLLOW_STATE_KEY, isFollowRow } from '../../../storage/follow-rows.js';
@@ -110,7 +111,8 @@ export function withAuthDisabled(changes: RowChanges, auth: readonly Row[]): Row
   if (!isEnabled) return changes;
   const rows = auth.map(([key, value]): Row => {
     if (String(key) === 'authEnabled') return [key, Buffer.of(0)];
-    if (String(key) === 'authRevision') return [key, u64(Number(value.readBigUInt64BE()) + 1)];
+    if (String(key) === 'authRevision')
+      return [key, numberRow(Number(value.readBigUInt64BE()) + 1)];
     return [key, value];
   });
   return { ...changes, replaced: new Map([...changes.replaced, ['auth', rows]]) };
@@ -126,8 +128,8 @@ function restoredMeta(meta: readonly Row[], peers: readonly FirstMember[]): Row[
   const rows = new Map<string, Buffer>(
     kept.map(([key, value]) => [key.toString('latin1'), Buffer.from(value)]),
   );
-  rows.set(META.appliedIndex.name, u64(peers.length));
-  rows.set(META.term.name, u64(RESTORED_TERM));
+  rows.set(META.appliedIndex.name, numberRow(peers.length));
+  rows.set(META.term.name, numberRow(RESTORED_TERM));
   // `confState` lists Raft's voters. etcd's own restore leaves the old ones in it, but they do not
   // exist in the new cluster, so we write the new ones.
   if (rows.has(META.confState.name)) rows.set(META.confState.name, confStateJson(peers));
@@ -137,12 +139,6 @@ function restoredMeta(meta: readonly Row[], peers: readonly FirstMember[]): Row[
 function confStateJson(peers: readonly FirstMember[]): Buffer {
   const voters = peers.map(({ id }) => String(id)).join(',');
   return Buffer.from(`{"voters":[${voters}],"auto_leave":false}`);
-}
-
-function u64(value: number): Buffer {
-  const bytes = Buffer.alloc(8);
-  bytes.writeBigUInt64BE(BigInt(value));
-  return bytes;
 }
 
 function sorted(rows: Row[]): Row[] {

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path';
-import { isSystemError } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { isKnownDirectory } from '../../../base/platform/files/whole-file.js';
 import { shellWord } from '../../../base/shell-word.js';
 import type { Shortfall } from '../../../base/shortfall.js';
 import { openKeyspace } from '../../../storage/offline/keyspace.js';
@@ -41,7 +41,7 @@ export async function memberState(
   path: string,
   options: MemberStateOptions,
 ): Promise<MemberState> {
-  if (!(await isDirectory(fs, path))) return { path, isOfDirectory: false, shortfalls: [] };
+  if (!(await isKnownDirectory(fs, path))) return { path, isOfDirectory: false, shortfalls: [] };
   const stored = { path, isOfDirectory: true, shortfalls: [] };
   const { lastingLagOf, lagText } = await import('../examination/database-lag.js');
   const lag = await lastingLagOf(fs, path);
@@ -74,7 +74,7 @@ export async function memberState(
  * shortfall if the path is a data directory whose WAL has, or may have had, later changes.
  */
 export async function storedShortfalls(fs: Fs, path: string, name: string): Promise<Shortfall[]> {
-  if (!(await isDirectory(fs, path))) return [];
+  if (!(await isKnownDirectory(fs, path))) return [];
   const { lastingLagOf, lagText } = await import('../examination/database-lag.js');
   const lag = await lastingLagOf(fs, path);
   if (lag === undefined || (await lag.hasGoneOn?.())) return [];
@@ -91,14 +91,4 @@ async function storedHint(fs: Fs, path: string, lag: Lag, name = path): Promise<
 async function hasRevision(fs: Fs, path: string, revision: number | undefined): Promise<boolean> {
   if (revision === undefined) return false;
   return revision <= (await withDatabase(fs, path, openKeyspace)).currentRevision;
-}
-
-async function isDirectory(fs: Fs, path: string): Promise<boolean> {
-  try {
-    return (await fs.stat(path))?.isDirectory === true;
-  } catch (error) {
-    // The caller opens the path next, and reports this in its own words.
-    if (isSystemError(error)) return false;
-    throw error;
-  }
 }
