@@ -1,6 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import net from 'node:net';
-import { errorMessage, isError } from '../../base/errors.js';
+import { errorMessage } from '../../base/errors.js';
+import { errorCodeOf, isErrno } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { removeIfPresent } from '../../base/platform/files/whole-file.js';
 import { joinHostPort, type MemberUrl, splitHostPort } from '../../protocol/net/address.js';
@@ -90,7 +91,7 @@ async function resolve(host: string): Promise<string> {
     const chosen = addresses.find(({ family }) => family === 4) ?? addresses[0];
     if (chosen !== undefined) return chosen.address;
   } catch (error) {
-    if (codeOf(error) !== 'ENOTFOUND') throw listenError('tcp', host, error);
+    if (!isErrno(error, 'ENOTFOUND')) throw listenError('tcp', host, error);
   }
   throw new ListenError(`listen tcp: lookup ${host}: no such host`, 'ENOTFOUND');
 }
@@ -155,17 +156,13 @@ const SYSTEM_TEXTS: ReadonlyMap<string, string> = new Map([
 ]);
 
 function listenError(network: 'tcp' | 'unix', address: string, error: unknown): ListenError {
-  const code = codeOf(error);
+  const code = errorCodeOf(error);
   const text = SYSTEM_TEXTS.get(code) ?? errorMessage(error);
   return new ListenError(`listen ${network} ${address}: ${text}`, code);
 }
 
 function lacksIpv6(error: unknown): boolean {
-  return ['EAFNOSUPPORT', 'EADDRNOTAVAIL'].includes(codeOf(error));
-}
-
-function codeOf(error: unknown): string {
-  return isError(error) && 'code' in error ? String(error.code) : '';
+  return isErrno(error, 'EAFNOSUPPORT', 'EADDRNOTAVAIL');
 }
 
 function supportsReusePort(version: string): boolean {

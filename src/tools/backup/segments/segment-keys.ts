@@ -1,3 +1,4 @@
+import { buffer } from 'node:stream/consumers';
 import { oneByOne } from '../../../base/chunks.js';
 import { Secret } from '../../../base/secret.js';
 import { BackupDamage } from '../../archives/damage.js';
@@ -89,11 +90,8 @@ async function storedIdentities(
   const identities: Secret[] = [];
   for (const { name } of files) {
     try {
-      const chunks: Uint8Array[] = [];
-      for await (const chunk of decrypted(store.read(name), keys)) {
-        chunks.push(chunk);
-      }
-      identities.push(new Secret(Buffer.concat(chunks).toString()));
+      const identity = await buffer(decrypted(store.read(name), keys));
+      identities.push(new Secret(identity.toString()));
     } catch (error) {
       // This key was encrypted with another passphrase. Reading a segment that needs it will fail.
       if (!(error instanceof BackupKeyError)) throw error;

@@ -1,3 +1,4 @@
+import { parseJson } from '../../../base/plain-value.js';
 import { keyOf, valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
 import { decodeValue } from '../../decoding/decode-value.js';
 import { isWellFormedObject } from './object-structure.js';
@@ -36,18 +37,8 @@ export function hasZeroedSector(value: Buffer): boolean {
 function isBrokenObject(key: Buffer, value: Buffer): boolean {
   if (isWellFormedObject(value)) return false;
   if (value[0] === OPENING_BRACE) {
-    if (isJson(value)) return false;
+    if (parseJson(value.toString('latin1')) !== undefined) return false;
     if (key.toString('latin1', 0, REGISTRY.length) === REGISTRY) return true;
   }
   return decodeValue(key, value, { showSecrets: true })?.damage !== undefined;
-}
-
-function isJson(value: Buffer): boolean {
-  try {
-    JSON.parse(value.toString('latin1'));
-    return true;
-  } catch (error) {
-    if (error instanceof SyntaxError) return false;
-    throw error;
-  }
 }
