@@ -130,14 +130,14 @@ function routineText({ routineCount }: RevertPlan): string {
 }
 
 function summaryOf(report: WriteReport, { routineCount }: RevertPlan): Summary {
-  const { written, isDryRun, undo, notWritten, objects } = report;
+  const { written, isDryRun, notWritten, objects } = report;
   const conflicts = report.count('kept', 'newer', 'changed-again', 'deleted-again');
   return {
     lines: [
       `${keyCount(written)} ${isDryRun ? 'would be' : written === 1 ? 'was' : 'were'} taken back`,
       ...leftLines(report, 'conflicts, kept as they are', conflicts, '--take-leased'),
-      undo && `to undo this: ${undo}`,
     ],
+    hasUndo: true,
     fields: {
       unchanged: report.count('unchanged'),
       conflicts,

@@ -113,6 +113,8 @@ export function withoutRepeats(
 export interface Summary {
   readonly lines: readonly (string | undefined)[];
   readonly fields: Readonly<Record<string, PlainValue | undefined>>;
+  /** Whether the undo is a part of the result. Otherwise only a terminal gets it, on stderr. */
+  readonly hasUndo?: boolean;
 }
 
 /**
@@ -121,13 +123,16 @@ export interface Summary {
  */
 export async function printReport(
   report: WriteReport,
-  { lines, fields }: Summary,
+  { lines, fields, hasUndo }: Summary,
   { isJson, write, terminal }: WriteTarget,
 ): Promise<void> {
   const { undo, written } = report;
   const unchecked = tellUnchecked([...report.unchecked], terminal);
   if (!isJson) {
     await write(lines.map((line) => (line ? `${line}\n` : '')).join(''));
+    const advice = undo && `to undo this: ${undo}\n`;
+    if (advice && hasUndo) await write(advice);
+    else if (advice && terminal.errorIsTerminal) terminal.error(advice);
     return;
   }
   const members = Object.entries({

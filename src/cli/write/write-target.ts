@@ -114,7 +114,7 @@ export async function writeTarget(
     callOptions,
     connection,
     undoTimeline: () => undoTimeline(session, client, terminal),
-    showsUndo: flags['write-out'] === 'json',
+    showsUndo: flags['write-out'] === 'json' || terminal.errorIsTerminal,
     sourceFlags: sourceWords(input),
     decoding: await decodeOptions(flags, () => session.decryptionKeys()),
     apiServer:

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { operation, prefixRange } from '../../../src/index.js';
 import { Scene } from '../../commands/kubernetes-restore/scene.js';
-import { commandsFor, movableClock, output } from '../../commands/time/support.js';
+import { commandsFor, movableClock, output, undoOf } from '../../commands/time/support.js';
 import { cutOff, interfere, lineFor, type Site, startSite } from './site.js';
 
 /* A command line that is repeated, as after Ctrl-C. Each refusal stands beside the nearest harmless history. */
@@ -269,4 +269,13 @@ it('an import takes a key from a live lease only with --overwrite', async () => 
   });
   await output(site.run('import - --overwrite', { stdin }));
   expect(await site.contents()).toEqual(['a/k=me']);
+});
+
+it.each(['undelete a/ --rev=2', 'cp b a/k', 'import -'])('%s tells a person how to undo it', async (line) => {
+  const site = await startSite();
+  await site.change('a/k=1', 'a/k', 'b=1');
+  const { stdout, stderr } = await site.run(line, { errorIsTerminal: true, stdin: '{"a/k":"1"}' });
+  expect([stdout.includes('undo'), await site.contents()]).toEqual([false, ['a/k=1']]);
+  await site.undo(undoOf(stderr));
+  expect(await site.contents()).toEqual([]);
 });
