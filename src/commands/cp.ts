@@ -55,14 +55,18 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
       prefix: names.isPrefix,
       'from-key': false,
     });
-    await this.withKeys(isLocal ? [] : [request], scope, async ([source], session) => {
-      const named = { given, flags: { ...flags, to: names.place } };
-      const target = await writeTarget(await session.at(names.place), named, terminal);
-      const asked = { ...target, range: scope, onNotice: noticesOn(terminal) };
-      const state = source && (await certainState(source, wanted, asked));
-      if (state) await requireKnownKey(state.source, scope, state.revision);
-      if (state) await tellOrigin({ source: state.source, states: [state.revision] }, target);
-      await runCopy({ ...names, ...state, deletesOriginals: false }, target);
-    });
+    await this.withKeys(
+      isLocal ? [] : [request && { ...request, namesBackup: true }],
+      scope,
+      async ([source], session) => {
+        const named = { given, flags: { ...flags, to: names.place } };
+        const target = await writeTarget(await session.at(names.place), named, terminal);
+        const asked = { ...target, range: scope, onNotice: noticesOn(terminal) };
+        const state = source && (await certainState(source, wanted, asked));
+        if (state) await requireKnownKey(state.source, scope, state.revision);
+        if (state) await tellOrigin({ source: state.source, states: [state.revision] }, target);
+        await runCopy({ ...names, ...state, deletesOriginals: false }, target);
+      },
+    );
   }
 }

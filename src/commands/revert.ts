@@ -26,6 +26,7 @@ export default class Revert extends SourceCommand<typeof REVERT_FLAGS> {
   static override knownAs = [
     'undo|rollback|reset|checkout|restore KEY => KEY # To revert the last change of a key',
     'reset REV [--hard|--soft] => --all-keys --start-rev REV --dry-run # To see how this revision and all later ones would be reverted',
+    'revert [KEY] --to-revision=REV => KEY --start-rev REV --dry-run # To see how this revision and all later ones would be reverted',
     'undo|rollback|revert REV => --rev REV # To revert a revision',
     'undo|rollback|reset => --all-keys --since 10m --dry-run # To see how the last ten minutes would be reverted',
     'undo|rollback --rev=REVISIONS => --rev REVISIONS',

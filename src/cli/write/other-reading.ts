@@ -46,8 +46,10 @@ export function lineOfReading(
 /** Returns the refusal of changes that are in doubt, with a command line for each reading. */
 export function doubtFailure(
   { message, readings }: DoubtfulChangesError,
-  lineOf: (run: RevisionRun) => string,
+  lineOf: (run: RevisionRun, added: readonly string[]) => string,
 ): CommandFailure {
-  const hint = readings.map(({ purpose, run }) => `To ${purpose}:\n  ${lineOf(run)}`).join('\n');
-  return badArguments(`${message}. Nothing was changed.`, { hint });
+  const lines = readings.map(
+    ({ purpose, run, isGuess }) => `To ${purpose}:\n  ${lineOf(run, isGuess ? ['--dry-run'] : [])}`,
+  );
+  return badArguments(`${message}. Nothing was changed.`, { hint: lines.join('\n') });
 }

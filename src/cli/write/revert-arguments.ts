@@ -113,13 +113,17 @@ export function revertDoubt(
   { kind }: WantedChanges,
 ): CommandFailure {
   const without = ['since', 'time', 'until', 'start-rev', 'end-rev'];
-  return doubtFailure(error, ({ first, last }) => {
-    const added =
+  return doubtFailure(error, ({ first, last }, more) => {
+    const revisions =
       kind === 'last-change'
         ? [`--rev=${first}${last > first ? `..${last}` : ''}`]
         : [`--start-rev=${first}`, `--end-rev=${last}`];
     const { positionals } = input;
-    return lineOfReading('revert', REVERT_FLAGS, input, { positionals, added, without });
+    return lineOfReading('revert', REVERT_FLAGS, input, {
+      positionals,
+      added: [...revisions, ...more],
+      without,
+    });
   });
 }
 

@@ -1,4 +1,8 @@
+import { counted } from '../../base/counted.js';
+import { prefixEnd } from '../../base/key-range.js';
 import { isLatest } from '../../base/recovery-target.js';
+import { shellWord } from '../../base/shell-word.js';
+import { shownKey } from '../../base/shown-key.js';
 import { withOtherBackupHint } from '../../tools/backup/backup-error.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import { isJoined } from '../../tools/sources/abilities.js';
@@ -7,18 +11,23 @@ import type { SourceRequest } from '../../tools/sources/open/open-source.js';
 import { abandonedTimelines } from '../../tools/sources/open/stored-history.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import type { WantedState } from '../../tools/sources/time/time-report.js';
+import type { EarlierDeletions } from '../../tools/write/recovery/deletion-series.js';
 import { requireNoneDropped } from '../../tools/write/recovery/dropped-keys.js';
 import {
   chooseUndeletion,
   requireLatestState,
 } from '../../tools/write/recovery/undelete-choice.js';
+import { revertWords } from '../../tools/write/undo.js';
 import type { CommandLine } from '../args/flag-set.js';
 import type { Period } from '../args/time-flags.js';
 import { selectionScope } from '../kubernetes/selection-flags.js';
 import { noticesOn } from '../sources/named-source.js';
 import { connectedRequest, type Reader, withOpenKeys } from '../sources/open-keys.js';
 import { runRecovery } from './run-recovery.js';
-import { writeTarget } from './write-target.js';
+import { type WriteTarget, writeTarget } from './write-target.js';
+
+const NOTHING_NEW =
+  'If that state is from after the loss, --time, --rev or the name of a backup chooses an earlier one.\n';
 
 export interface Undeletion {
   readonly input: CommandLine;
@@ -77,7 +86,11 @@ export async function runUndelete(asked: Undeletion, reader: Reader): Promise<vo
         onNotice: noticesOn(terminal),
       });
       const dialogue = { listsKeys: isRestore, namesBackups: request !== undefined };
-      const report = await runRecovery(recovery, target, dialogue);
+      const { earlier } = recovery;
+      const report = await runRecovery(recovery, target, dialogue).finally(() => {
+        if (earlier) terminal.error(earlierText(earlier, range, target));
+      });
+      if (isRestore && report.written === 0 && isLatest(wanted.state)) terminal.error(NOTHING_NEW);
       if (report.written === 0 && !(isRestore && report.count('unchanged'))) await ifNothingFound();
     } catch (error) {
       if (error instanceof NoChangeError) await ifNothingFound();
@@ -85,4 +98,21 @@ export async function runUndelete(asked: Undeletion, reader: Reader): Promise<vo
     }
   };
   await withOpenKeys(reader, [request], { scope }, ([source]) => undeleteFrom(source));
+}
+
+/** Names the keys that were deleted before the restored series, and says how to restore them too. */
+function earlierText(
+  { count, example, revisions, stateBeforeGap }: EarlierDeletions,
+  { key, rangeEnd }: SourceRange,
+  { connection, sourceFlags }: WriteTarget,
+): string {
+  const keys = prefixEnd(key).equals(rangeEnd) ? { key, isPrefix: true } : {};
+  const words = revertWords(revisions, { ...keys, connection: [...sourceFlags, ...connection] });
+  const lines = [
+    `Deleted earlier, and not restored: ${counted(count, 'key')} (${shownKey(example)}${count > 1 ? ', ...' : ''})`,
+    revisions.length > 0 && `to restore them too: ${words.map(shellWord).join(' ')}`,
+    stateBeforeGap &&
+      `--rev ${stateBeforeGap} restores those whose deletion is in a gap of the history`,
+  ];
+  return lines.map((line) => (line ? `${line}\n` : '')).join('');
 }

@@ -129,10 +129,10 @@ export function undeleteRange({ flags }: UndeleteInput, asked: UndeleteArguments
 /** Returns the refusal of a command line that is in doubt, with the state before each reading. */
 export function undeleteDoubt(error: DoubtfulChangesError, input: UndeleteInput): CommandFailure {
   const { positionals } = input;
-  return doubtFailure(error, ({ first }) => {
+  return doubtFailure(error, ({ first }, more) => {
     const reading = {
       positionals,
-      added: [`--rev=${first - 1}`],
+      added: [`--rev=${first - 1}`, ...more],
       without: ['since', 'time', 'until'],
     };
     return lineOfReading('undelete', UNDELETE_FLAGS, input, reading);

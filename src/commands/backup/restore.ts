@@ -35,6 +35,7 @@ import { isJson } from '../../cli/reading.js';
 import { warnOfLag } from '../../cli/sources/database-only.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState } from '../../cli/sources/source-flags.js';
+import { doubtFailure } from '../../cli/write/other-reading.js';
 import { runUndelete } from '../../cli/write/run-undelete.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import { restoreBackup, type WithBackup } from '../../tools/backup/restore/restore-backup.js';
@@ -43,6 +44,7 @@ import {
   type SourceOptions,
   withSource,
 } from '../../tools/sources/open/open-source.js';
+import { DoubtfulChangesError } from '../../tools/write/recovery/earlier-runs.js';
 
 /**
  * `backup restore`, which only etcdkit has: creates data directories from a backup, or puts some of
@@ -184,6 +186,10 @@ export default class BackupRestore extends RestoreCommand {
     try {
       await runUndelete(undeletion, { session, terminal, format, flags, writes: true });
     } catch (error) {
+      if (error instanceof DoubtfulChangesError) {
+        const line = words.command.map(shellWord).join(' ');
+        throw doubtFailure(error, ({ first }) => `${line} --rev=${first - 1}`);
+      }
       throw error instanceof RpcError
         ? await session.explained(callFailure(error))
         : backupFailure(error);

@@ -79,7 +79,7 @@ describe.skipIf(!hasRealEtcd)('with the backups of a context', () => {
     await cluster.compact();
     await change('a/3', 'a/4');
     const { stderr } = await run('undelete a/');
-    const [, flag] = /not restored: 2 keys .*; (--rev \d+)/.exec(stderr) ?? [];
+    const [, flag] = /not restored: 2 keys .*\n(--rev \d+)/.exec(stderr) ?? [];
     await output(run(`undelete a/ ${flag}`));
     expect(await contents()).toEqual(ALL);
   });

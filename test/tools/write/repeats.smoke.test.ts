@@ -1,7 +1,9 @@
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { operation, prefixRange } from '../../../src/index.js';
 import { Scene } from '../../commands/kubernetes-restore/scene.js';
 import { commandsFor, movableClock, output, undoOf } from '../../commands/time/support.js';
+import { tempDir } from '../../support/temp-dir.js';
 import { cutOff, interfere, lineFor, type Site, startSite } from './site.js';
 
 /* A command line that is repeated, as after Ctrl-C. Each refusal stands beside the nearest harmless history. */
@@ -79,14 +81,27 @@ describe('the last change', () => {
   });
 
   it.each([
-    ['after an earlier revert', ['a/1=bad', 'a/1=good', 'a/1=worse'], 'a/1=good'],
+    [
+      'long after an earlier revert',
+      ['a/1=bad', 'a/1=good', ...KEYS.map((key) => `${key}x=1`), 'a/1=worse'],
+      'a/1=good',
+    ],
+    ['after a temporary key', ['a/0=1', 'a/0', 'a/1=bad'], 'a/1=good'],
     ['that goes back by two versions', ['a/1=bad', 'a/1=worse', 'a/1=good'], 'a/1=worse'],
     ['that gives a deleted key another value', ['a/1', 'a/1=other'], undefined],
   ])('is taken back %s', async (_, changes, after) => {
     const site = await scene();
     await site.change(...changes);
     await output(site.run(line));
-    expect(await site.contents('a/1')).toEqual(after ? [after] : []);
+    expect((await site.contents('a/1')).find((each) => each.startsWith('a/1='))).toBe(after);
+  });
+
+  it.each(['a/1=theirs', 'a/new=theirs'])('is not %s after a finished run', async (change) => {
+    const site = await scene();
+    await site.change('a/1=bad');
+    await output(site.run(line));
+    await site.change(change);
+    await refusal(site, line);
   });
 
   it('never goes on with a revision if that would delete keys', async () => {
@@ -163,6 +178,33 @@ describe('a period', () => {
     },
   );
 
+  it('is finished without what was written just before it', async () => {
+    const site = await scene();
+    await site.change('a/0=needed');
+    await site.pass(MINUTE);
+    await site.change(...KEYS.map((key) => `${key}=bad`));
+    await site.pass(9.5 * MINUTE);
+    await interrupted(site, line);
+    await site.pass(2 * MINUTE);
+    const refused = await refusal(site, line);
+    await output(site.run(lineFor('finish', refused)));
+    expect(await output(site.run(lineFor('see', refused)))).toContain('- "a/0"');
+    expect(await site.contents()).toEqual(['a/0=needed', ...ALL]);
+  });
+
+  it.each([line, 'undelete a/ --since=10m'])(
+    'that has left the interrupted run behind says so: %s',
+    async (line) => {
+      const site = await scene();
+      await site.change(...KEYS);
+      await interrupted(site, line);
+      await site.pass(11 * MINUTE);
+      await site.change('b=1');
+      await output(site.run(lineFor('finish', await refusal(site, line))));
+      expect(await site.contents()).toEqual(ALL);
+    },
+  );
+
   it('has nothing to do with a change from well before the first run', async () => {
     const site = await scene();
     await site.change('a/5');
@@ -208,17 +250,16 @@ describe('undelete of a prefix', () => {
     expect(await site.contents()).toEqual([...ALL.slice(0, 4), 'a/5=theirs']);
   });
 
-  it('names the deletions before a pause, and the flag that restores them', async () => {
+  it('names the deletions before a pause, and the command that restores them', async () => {
     const site = await scene();
-    await site.change('a/1');
+    await site.change('a/1', 'a/5=newer', 'a/2');
     await site.pass(MINUTE);
-    await site.change('a/2', 'a/3');
+    await site.change('a/3', 'a/4');
     const { stderr } = await site.run('undelete a/');
-    expect(await site.contents()).toEqual(ALL.slice(1));
-    const [, flag] =
-      /Deleted earlier, and not restored: 1 key \(a\/1\); (--rev \d+)/.exec(stderr) ?? [];
-    await output(site.run(`undelete a/ ${flag}`));
-    expect(await site.contents()).toEqual(ALL);
+    expect(await site.contents()).toEqual(['a/3=good', 'a/4=good', 'a/5=newer']);
+    const [, advice] = /not restored: 2 keys .*\nto restore them too: (.*)\n$/.exec(stderr) ?? [];
+    await output(site.run(`${advice} --yes`));
+    expect(await site.contents()).toEqual(ALL.with(4, 'a/5=newer'));
   });
 
   it('passes over an expired key, and one that was deleted to be replaced', async () => {
@@ -240,6 +281,23 @@ describe('undelete of a prefix', () => {
     expect(await site.contents()).toEqual(ALL);
   });
 });
+
+it.each([true, false])(
+  'the latest backup is in doubt only if it is from after an interrupted restore: %s',
+  async (isNewer) => {
+    const site = await startSite(['--max-txn-ops=5']);
+    const store = join(await tempDir(), 'store');
+    const line = `restore a/ --from=${store} --to=${site.endpoint}`;
+    await site.change(...ALL);
+    await output(site.run(`back-up --to=${store}`));
+    await site.client.kv.deleteRange(prefixRange('a/'));
+    await interrupted(site, line);
+    if (isNewer) await output(site.run(`back-up --to=${store}`));
+    const again = isNewer ? lineFor('finish', await refusal(site, line)) : line;
+    await output(site.run(again.replace('backup ', '')));
+    expect(await site.contents()).toEqual(ALL);
+  },
+);
 
 it('an import with --overwrite writes the last of several values once, and keeps a newer write', async () => {
   const site = await startSite();
@@ -271,11 +329,17 @@ it('an import takes a key from a live lease only with --overwrite', async () => 
   expect(await site.contents()).toEqual(['a/k=me']);
 });
 
-it.each(['undelete a/ --rev=2', 'cp b a/k', 'import -'])('%s tells a person how to undo it', async (line) => {
-  const site = await startSite();
-  await site.change('a/k=1', 'a/k', 'b=1');
-  const { stdout, stderr } = await site.run(line, { errorIsTerminal: true, stdin: '{"a/k":"1"}' });
-  expect([stdout.includes('undo'), await site.contents()]).toEqual([false, ['a/k=1']]);
-  await site.undo(undoOf(stderr));
-  expect(await site.contents()).toEqual([]);
-});
+it.each(['undelete a/ --rev=2', 'cp b a/k', 'import -'])(
+  '%s tells a person how to undo it',
+  async (line) => {
+    const site = await startSite();
+    await site.change('a/k=1', 'a/k', 'b=1');
+    const { stdout, stderr } = await site.run(line, {
+      errorIsTerminal: true,
+      stdin: '{"a/k":"1"}',
+    });
+    expect([stdout.includes('undo'), await site.contents()]).toEqual([false, ['a/k=1']]);
+    await site.undo(undoOf(stderr));
+    expect(await site.contents()).toEqual([]);
+  },
+);

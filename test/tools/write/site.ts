@@ -2,6 +2,7 @@ import { expect, onTestFinished, vi } from 'vitest';
 import { prefixRange } from '../../../src/base/key-range.js';
 import { KvClient } from '../../../src/client/kv-client.js';
 import BackupRestore from '../../../src/commands/backup/restore.js';
+import BackupRun from '../../../src/commands/backup/run.js';
 import ContextSet from '../../../src/commands/context/set.js';
 import Cp from '../../../src/commands/cp.js';
 import Del from '../../../src/commands/del.js';
@@ -20,6 +21,7 @@ import { type CommandOptions, type CommandResult, runCommand } from '../../suppo
 import { server } from '../cluster/mirror/scene.js';
 
 const COMMANDS = {
+  'back-up': BackupRun,
   context: ContextSet,
   cp: Cp,
   del: Del,

@@ -1,13 +1,11 @@
 import { keyBytes } from '../../../base/bytes.js';
-import { counted } from '../../../base/counted.js';
 import { SECOND } from '../../../base/period.js';
-import { shownKey } from '../../../base/shown-key.js';
 import type { TimeBounds } from '../../../base/time-span.js';
 import { extendTo, glanceAt, partsIn } from '../../sources/abilities.js';
 import { type Chronology, narrowed } from '../../sources/time/chronology.js';
 import { readChronology } from '../../sources/time/read-chronology.js';
 import { joinedRuns, type RevisionRun } from '../touched-keys.js';
-import { requireNoneBegun } from './earlier-runs.js';
+import { asTyped, begunRunError, findBegunRun } from './earlier-runs.js';
 import { type Commit, readTrail, type TrailChange } from './trail.js';
 import { type ChangeSearch, UserChanges } from './user-changes.js';
 
@@ -24,10 +22,19 @@ const MAX_UNTIMED_REVISIONS = 100;
 /** Each further read of the history reaches this many times as far back. */
 const GROWTH = 4;
 
-export interface Series {
+/** The keys that were deleted before a series, and are still missing. */
+export interface EarlierDeletions {
+  readonly count: number;
+  readonly example: Buffer;
+  /** Their deletions, apart from those in a gap. */
+  readonly revisions: readonly number[];
+  /** The state before that gap, if some were deleted in one. */
+  readonly stateBeforeGap: number | undefined;
+}
+
+interface Series {
   readonly runs: readonly RevisionRun[];
-  /** Names the keys that were deleted before, and are still missing. */
-  readonly notice?: string | undefined;
+  readonly earlier?: EarlierDeletions | undefined;
 }
 
 /**
@@ -62,8 +69,9 @@ export async function seriesUpTo(search: ChangeSearch, last: RevisionRun): Promi
   }
   const { runs, before } = found;
   const run = { first: runs[0]?.first ?? last.first, last: last.last };
-  requireNoneBegun(before, { purpose: 'restore what was deleted since', run }, search);
-  return { runs, notice: noticeOf(before) };
+  const begun = findBegunRun(before, search);
+  if (begun) throw begunRunError(begun, [asTyped('restore the last deletions', run)]);
+  return { runs, earlier: stillMissing(before) };
 }
 
 class SeriesSearch {
@@ -136,12 +144,17 @@ class SeriesSearch {
   }
 }
 
-function noticeOf(commits: readonly Commit[]): string | undefined {
+function stillMissing(commits: readonly Commit[]): EarlierDeletions | undefined {
   const missing = commits.flatMap(({ changes }) =>
     changes.filter(({ before, after, later }) => !after && !later && !before?.lease),
   );
   const newest = missing.at(-1);
   if (newest === undefined) return undefined;
-  const example = `${shownKey(keyBytes(newest.key))}${missing.length > 1 ? ', ...' : ''}`;
-  return `Deleted earlier, and not restored: ${counted(missing.length, 'key')} (${example}); --rev ${newest.commit.first - 1} is from before the last of these deletions, and --since selects all in a period`;
+  const gap = missing.find(({ commit }) => commit.isGap)?.commit;
+  return {
+    count: missing.length,
+    example: keyBytes(newest.key),
+    revisions: missing.flatMap(({ commit }) => (commit.isGap ? [] : commit.last)),
+    stateBeforeGap: gap && gap.first - 1,
+  };
 }

@@ -9,7 +9,7 @@ import { unlessRefused } from '../../../client/errors.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { hasLog, sourceAt } from '../../sources/abilities.js';
 import { lossesIn, spanText } from '../../sources/gaps.js';
-import type { KeySource } from '../../sources/source.js';
+import { ALL_KEYS, type KeySource } from '../../sources/source.js';
 import { isExact } from '../../sources/time/chronology.js';
 import { readChronology } from '../../sources/time/read-chronology.js';
 
@@ -73,8 +73,16 @@ async function placeText(
   const store = name.includes(backup.name) ? name : `${backup.name} in ${name}`;
   const full = `the backup ${store}, made ${ago(backup.startMillis)}`;
   if (revision <= backup.revision) return full;
-  const end = untilMillis && revision === current ? ` until ${ago(untilMillis)}` : '';
-  return `${full}, with the changes that were stored after it${end}`;
+  const endMillis =
+    untilMillis && (revision < current ? await storedTime(place, revision + 1) : untilMillis);
+  return `${full}, with the changes that were stored after it${endMillis ? ` until ${ago(endMillis)}` : ''}`;
+}
+
+/** Returns when a revision was made, as its file of changes has it. */
+async function storedTime(place: KeySource, revision: number): Promise<number | undefined> {
+  for await (const [change] of place.changes({ range: ALL_KEYS, from: revision, to: revision }))
+    if (change) return change.time?.notAfter;
+  return undefined;
 }
 
 /** A file does not record when its keys were read, so this gives the time that the file system has. */

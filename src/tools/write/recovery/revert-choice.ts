@@ -5,9 +5,11 @@ import { lastUninstall } from '../../kubernetes/objects/last-uninstall.js';
 import type { TimeOptions } from '../../sources/time/time-report.js';
 import { findTouchedKeys, type RevisionRun } from '../touched-keys.js';
 import type { WritePolicy } from '../write-policy.js';
-import { DoubtfulChangesError, requireSamePeriod, unlessRepeated } from './earlier-runs.js';
+import { DoubtfulChangesError } from './earlier-runs.js';
 import { lastChange } from './last-change.js';
 import type { Recovery } from './recovery-plan.js';
+import { unlessRepeated } from './repeated-change.js';
+import { requireSamePeriod } from './repeated-period.js';
 import { runsBetween, type SpanEnds } from './runs-between.js';
 import type { ChangeSearch } from './user-changes.js';
 

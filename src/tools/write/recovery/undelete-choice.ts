@@ -10,17 +10,26 @@ import type { KeySource, SourceRange } from '../../sources/source.js';
 import type { SourceState } from '../../sources/source-diff.js';
 import type { Moment } from '../../sources/time/moment.js';
 import type { TimeOptions, WantedState } from '../../sources/time/time-report.js';
+import { isSameCluster } from '../same-cluster.js';
 import type { StateOptions } from '../state-plan.js';
 import type { RevisionRun } from '../touched-keys.js';
 import type { WritePolicy } from '../write-policy.js';
 import { certainState } from './certain-state.js';
 import { findDeletionInBackups, isStateMeant } from './deletion-in-backups.js';
-import { seriesUpTo } from './deletion-series.js';
-import { DoubtfulChangesError, requireSamePeriod } from './earlier-runs.js';
+import { type EarlierDeletions, seriesUpTo } from './deletion-series.js';
+import {
+  begunRunError,
+  DoubtfulChangesError,
+  findBegunRun,
+  RECENT_REVISIONS,
+} from './earlier-runs.js';
 import { lastChange, prefixHint } from './last-change.js';
 import type { Recovery } from './recovery-plan.js';
+import { requireSamePeriod } from './repeated-period.js';
 import { certainRuns } from './revert-choice.js';
 import type { SpanEnds } from './runs-between.js';
+import { readTrail } from './trail.js';
+import { UserChanges } from './user-changes.js';
 
 /*
  * Decides what `undelete` and `backup restore` bring back into a cluster. Depending on the flags and on what the source has, that is
@@ -77,7 +86,9 @@ async function runsOfPeriod(request: UndeleteRequest): Promise<RevisionRun[]> {
  * Reads a source to find out what `undelete` brings back.
  * @throws ToolError if there is no such deletion or state
  */
-export async function chooseUndeletion(request: UndeleteRequest): Promise<Recovery> {
+export async function chooseUndeletion(
+  request: UndeleteRequest,
+): Promise<Recovery & { readonly earlier?: EarlierDeletions | undefined }> {
   const { source, range, selection, wanted, period, decoding, objectsIfIn } = request;
   const deletions = { kind: 'changes', source, range, selection, onlyDeletions: true } as const;
   if (period.since) {
@@ -91,9 +102,8 @@ export async function chooseUndeletion(request: UndeleteRequest): Promise<Recove
   const needsNoSearch = selection || isStateChosen || request.takesLatestState;
   const last = needsNoSearch ? undefined : await lastDeletion(request);
   if (last) {
-    const { runs, notice } = await seriesUpTo({ source, range, decoding }, last);
-    if (notice) request.onNotice?.(notice);
-    return { ...deletions, runs, isLastChange: true };
+    const series = await seriesUpTo({ source, range, decoding }, last);
+    return { ...deletions, ...series, isLastChange: true };
   }
   const state = await certainState(source, wanted, request);
   if (wanted.moment) {
@@ -102,6 +112,7 @@ export async function chooseUndeletion(request: UndeleteRequest): Promise<Recove
   }
   if (selection === undefined) {
     await requireKnownKey(source, range, state.revision);
+    if (!isStateChosen) await requireSameLatest(state, request);
     if (!request.deletesCreated) await requireKeysToRestore(state, request);
     return { kind: 'state', ...state, range, objectsIfIn };
   }
@@ -121,6 +132,23 @@ export async function chooseUndeletion(request: UndeleteRequest): Promise<Recove
   }
   const revision = wanted.moment ? state.revision : wanted.state.revision;
   return { kind: 'objects', source, selection, revision };
+}
+
+/**
+ * Backups go on, so their latest state may by now be that of an interrupted run.
+ * @throws DoubtfulChangesError
+ */
+async function requireSameLatest(state: SourceState, request: UndeleteRequest): Promise<void> {
+  const { cluster, range, decoding } = request;
+  const { current, compacted } = await cluster.revisions();
+  const from = Math.max(compacted, current - RECENT_REVISIONS) + 1;
+  if (state.source.kind === 'cluster' || state.revision < from || state.revision > current) return;
+  const search = { source: cluster, range, decoding };
+  const commits = await readTrail(await UserChanges.of(search), { from, to: current });
+  const begun = findBegunRun(commits ?? [], search);
+  if (begun === undefined || begun.run.first > state.revision) return;
+  if (await isSameCluster({ source: state.source, target: cluster, scope: range }))
+    throw begunRunError(begun, []);
 }
 
 /**
