@@ -34,6 +34,7 @@ interface SelectedChanges {
    * the command's own writes do not count as one.
    */
   readonly revision?: number | undefined;
+  readonly registryPrefix?: string | undefined;
   coverage(): Coverage | Promise<Coverage>;
 }
 
@@ -98,7 +99,7 @@ export async function offerLeftOut(
  */
 async function search(write: SelectedChanges, target: WriteTarget): Promise<LeftOut | undefined> {
   const { cluster, decoding, terminal } = target;
-  const { source, revision } = write;
+  const { source, revision, registryPrefix } = write;
   try {
     const coverage = await write.coverage();
     // Grouping changes into actions needs their times. Changes from backups come with their times,
@@ -108,7 +109,7 @@ async function search(write: SelectedChanges, target: WriteTarget): Promise<Left
     const isLive = source === cluster && coverage.revisions.some((one) => one > compacted);
     const from = coverage.revisions.reduce((least, one) => Math.min(least, one), Infinity);
     const to = coverage.revisions.reduce((most, one) => Math.max(most, one), 0);
-    const times = { decoding, revisions: { from, to } };
+    const times = { decoding, registryPrefix, revisions: { from, to } };
     let chronology = isLive ? await readChronology(live, times) : undefined;
     // A real etcd has no times, but its backups may. They are slower to read, so they come second.
     if (chronology?.evidence.length === 0 && isJoined(cluster))

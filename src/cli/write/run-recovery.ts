@@ -50,6 +50,7 @@ export async function runRecovery(
   const selected = {
     source,
     revision: source === target.cluster ? plan.revision : undefined,
+    registryPrefix: plan.registryPrefix,
     coverage: plan.coverage,
   };
   const isOffered = canOffer(target) && !dialogue.isWhole && mayWiden(wanted, target);
@@ -59,7 +60,7 @@ export async function runRecovery(
   // The left-out parts of actions are named once: in the offer, before the question, or at the end.
   let isLeftOutTold = isOffered || dialogue.isWhole;
 
-  await tellOrigin({ source, states: plan.states }, target);
+  await tellOrigin({ ...plan, source }, target);
   if (plan.outdated) terminal.error(`${capitalized(plan.outdated.text)}.\n`);
   const outdated = wanted.kind === 'objects' && dialogue.namesBackups ? undefined : plan.outdated;
   const isUnsettled = outdated !== undefined && !isConfirmed && !target.allowsIncomplete;

@@ -99,6 +99,7 @@ export async function planRevert(options: RevertOptions): Promise<RevertPlan> {
     options,
     revision,
     touched: touched.keys,
+    registry: touched.registry,
     routineCount: touched.routineCount,
     shortfalls: [...gapShortfalls(options, revisions), ...unprovenChanges(options)],
     objects: await comparison.planObjects(),
@@ -156,6 +157,7 @@ export interface RevertPlan {
   /** The revision of the cluster with which the keys were compared. */
   readonly revision: number;
   readonly touched: TouchedKeys['keys'];
+  readonly registry: TouchedKeys['registry'];
   /** The number of changes in the chosen revisions that are left to Kubernetes. */
   readonly routineCount: number;
   readonly shortfalls: readonly Shortfall[];

@@ -7,6 +7,7 @@ import { shownText } from '../../../base/shown-key.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import { unlessRefused } from '../../../client/errors.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
+import { DEFAULT_REGISTRY_PREFIX } from '../../decoding/object-key.js';
 import { hasLog, sourceAt } from '../../sources/abilities.js';
 import { lossesIn, spanText } from '../../sources/gaps.js';
 import { ALL_KEYS, type KeySource } from '../../sources/source.js';
@@ -22,6 +23,8 @@ export interface SourceStates {
   readonly source: KeySource;
   /** The revisions whose keys are written. */
   readonly states: readonly number[];
+  /** Default: Kubernetes' own. An age is not worth the search for another one. */
+  readonly registryPrefix?: string | undefined;
 }
 
 interface OriginRequest extends SourceStates {
@@ -43,7 +46,7 @@ export async function originText(request: OriginRequest): Promise<string | undef
 async function placeText(
   place: KeySource,
   revision: number,
-  { decoding, nowMillis }: OriginRequest,
+  { decoding, nowMillis, registryPrefix = DEFAULT_REGISTRY_PREFIX }: OriginRequest,
 ): Promise<string> {
   const name = shownText(withoutUrlSecrets(place.name));
   const ago = (millis: number): string => agoText(millis, nowMillis);
@@ -51,7 +54,7 @@ async function placeText(
   if (place.kind === 'cluster') {
     if (revision >= current) return `the present keys of ${name}`;
     // A state is as old as the change that has ended it.
-    const times = { decoding, revisions: { from: revision + 1, to: revision + 1 } };
+    const times = { decoding, registryPrefix, revisions: { from: revision + 1, to: revision + 1 } };
     const end = (await unlessRefused(readChronology(place, times)))?.boundsOf(revision + 1);
     const age =
       end?.notBefore && end.notAfter && !end.isDoubtful

@@ -1,6 +1,7 @@
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { Shortfall } from '../../../base/shortfall.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
+import { DEFAULT_REGISTRY_PREFIX } from '../../decoding/object-key.js';
 import type { Selection } from '../../decoding/object-selector.js';
 import type { ApiServer } from '../../kubernetes/objects/api-server.js';
 import { planSelection } from '../../kubernetes/objects/restore-objects.js';
@@ -57,6 +58,11 @@ export interface RecoveryPlan extends WritePlan {
   readonly revision: number;
   /** Set if the values are from before a gap, although the user has asked for the last ones. */
   readonly outdated?: Shortfall | undefined;
+  /**
+   * Where Kubernetes' Leases would be, which date the revisions. It is set if the plan has searched
+   * for that already, because the search is costly.
+   */
+  readonly registryPrefix?: string;
   /** Only for changes. */
   readonly revert?: RevertPlan;
   coverage(): Coverage | Promise<Coverage>;
@@ -85,6 +91,7 @@ export async function planRecovery(
       return {
         ...revertWrites(revert),
         revert,
+        registryPrefix: revert.registry ?? DEFAULT_REGISTRY_PREFIX,
         states,
         revision: revert.revision,
         outdated: isLastDeletion ? await outdatedStates(source, states) : undefined,
@@ -105,6 +112,7 @@ export async function planRecovery(
       return {
         source,
         states,
+        registryPrefix: plan.now.prefix,
         revision: (await into.revisions()).current,
         shortfalls: hiddenShortfalls(hiddenCount),
         outdated: wanted.revision === undefined ? await outdatedStates(source, states) : undefined,
