@@ -58,7 +58,10 @@ describeReleases('actions without times', ['main', 5], (release) => {
       const others = async () =>
         (await client.list('/')).filter(({ key }) => !own?.includes(String(key)));
       const before = await others();
-      expect(await run(`${command} --yes`), command).toMatchObject({ exitCode: 0, stderr: '' });
+      expect(await run(`${command} --yes`), command).toMatchObject({
+        exitCode: 0,
+        stderr: ONLY_ORIGIN,
+      });
       expect(await others(), command).toEqual(before);
     }
     expect(await client.list('/')).toEqual([]);

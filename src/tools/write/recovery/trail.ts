@@ -58,15 +58,17 @@ export async function readTrail(
     for (const change of changes) {
       if (!(await userChanges.isByUser(change))) continue;
       const { isDelete, keyValue, previous, gap, time } = change;
-      const before = contentOf(previous, decoding);
+      const key = keyText(keyValue.key);
+      const earlier = lastChanges.get(key);
+      const isHashed = earlier?.after && earlier.commit.last === previous?.modRevision;
+      const before = isHashed ? earlier.after : contentOf(previous, decoding);
       const after = isDelete ? undefined : contentOf(keyValue, decoding);
       if (before === undefined && after === undefined) continue;
       if (++count > MAX_CHANGES) return undefined;
       const { from: first = keyValue.modRevision, to: last = first } = gap ?? {};
       if (commits.at(-1)?.last !== last)
         commits.push({ first, last, isGap: gap !== undefined, time, changes: [] });
-      const [key, commit] = [keyText(keyValue.key), commits.at(-1) as Commit];
-      const earlier = lastChanges.get(key);
+      const commit = commits.at(-1) as Commit;
       const noted: TrailChange = { key, commit, before, after, earlier, later: undefined };
       if (earlier !== undefined) earlier.later = noted;
       lastChanges.set(key, noted);

@@ -143,6 +143,7 @@ async function requireSameLatest(state: SourceState, request: UndeleteRequest): 
   const { current, compacted } = await cluster.revisions();
   const from = Math.max(compacted, current - RECENT_REVISIONS) + 1;
   if (state.source.kind === 'cluster' || state.revision < from || state.revision > current) return;
+  if ((await cluster.count(range)) === 0) return;
   const search = { source: cluster, range, decoding };
   const commits = await readTrail(await UserChanges.of(search), { from, to: current });
   const begun = findBegunRun(commits ?? [], search);

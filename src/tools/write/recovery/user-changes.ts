@@ -62,6 +62,8 @@ export class UserChanges {
     if (selection && !versions.some((each) => matchesContent(selection, each, decoding)))
       return false;
     const sides = decodedSides(change, decoding);
+    // Of plain keys, only an update can be routine.
+    if (!sides.before && !sides.after && versions.includes(undefined)) return true;
     if (describeChange(change, this.search, sides).routine) return false;
     return !(await this.#autoscalers.haveMade(change, sides.before?.object, sides.after?.object));
   }
