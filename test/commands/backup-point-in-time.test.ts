@@ -136,21 +136,19 @@ describe('backup restore', () => {
     await put('/app/key', 'newer');
     await put('/app/new', 'value');
     const into = [`--to=${etcd.endpoint}`, '--prefix=/app/'];
+    const summary = '1 added, 0 changed, 1 conflicts, 0 unchanged, 1 created since the backup\n';
     const shown = await restore(...into, '--dry-run');
     expect(shown).toMatchObject({
       exitCode: 7,
       stderr: expect.stringContaining('--keep-existing'),
     });
-    expect(shown.stdout.match(/^. ".*?"/gm)?.sort()).toEqual([
-      '! "/app/key"',
-      '+ "/app/gone"',
-      '? "/app/new"',
-    ]);
+    expect(shown.stdout).toContain('! "/app/key" (conflict: ');
+    expect(shown.stdout.endsWith(summary)).toBe(true);
     expect(shown.stderr).toMatch(/^From the backup \S+ in \S+, made .* ago/);
     expect(await restore(...into)).toMatchObject({ exitCode: 7 });
     const first = await restore(...into, '--keep-existing');
     expect(first).toMatchObject({ exitCode: 0 });
-    expect(first.stdout).toContain('1 key restored');
+    expect(first.stdout).toContain('1 key put back');
     const second = await restore(...into, '--overwrite', '--delete-created');
     expect(second).toMatchObject({ exitCode: 0 });
     const { kvs } = await client.kv.range({

@@ -56,7 +56,7 @@ describe('backup restore --to', () => {
     expect((await other.client.lease.list()).leases).toEqual([]);
     await other.client.delete('/events/a');
     const { exitCode, stdout } = await restore(other);
-    expect([exitCode, stdout]).toEqual([0, expect.stringContaining('leases restored: 1\n')]);
+    expect([exitCode, stdout]).toEqual([0, expect.stringContaining('leases granted: 1\n')]);
     expect(await other.leased()).toEqual([LEASE, 3600]);
   });
 

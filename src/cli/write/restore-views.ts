@@ -1,6 +1,6 @@
 import { formatGoDuration } from '../../base/go-format.js';
 import type { ApplyOptions } from '../../tools/write/apply-plan.js';
-import type { KeyOutcome, WriteReport } from '../../tools/write/write-report.js';
+import type { WriteReport } from '../../tools/write/write-report.js';
 import {
   namespacesWarning,
   objectCount,
@@ -8,40 +8,17 @@ import {
   reportObject,
   resultText,
 } from '../kubernetes/restore-report.js';
-import {
-  countsSummary,
-  extraLine,
-  outcomeLine,
-  type PlanView,
-  runWrite,
-  withoutRepeats,
-} from './write-keys.js';
+import { countsSummary, type PlanView, runWrite } from './write-keys.js';
 import type { WriteTarget } from './write-target.js';
 
 /* How the restore of a range of keys, and that of Kubernetes objects, are shown. */
 
-/** @param listsKeys whether the plan is listed on stdout, even before a real run */
-export function keysView(target: WriteTarget, listsKeys: boolean): PlanView {
-  const { isJson, isDryRun, write } = target;
-  const isListed = listsKeys && !isJson;
-  const lineOf = withoutRepeats(
-    (outcome) => outcomeLine(outcome, isDryRun ? 'would be' : 'is') + extraLine(outcome),
-  );
-  const listing = isListed && {
-    lineOf: () => '',
-    onOutcomes: (outcomes: readonly KeyOutcome[]) => write(outcomes.map(lineOf).join('')),
-  };
-  const run = { ...listing, ...objectListeners(target, true) };
+export function keysView(target: WriteTarget): PlanView {
+  const run = objectListeners(target, true);
   return {
-    isAlwaysShown: isListed,
-    // A real run prints the plans of its objects itself.
-    show: (plan) => runWrite(plan, { ...target, ...(isDryRun ? run : listing), isDryRun: true }),
-    run: {
-      ...run,
-      ...(listing && {
-        onOutcomes: (outcomes) => listing.onOutcomes(outcomes.filter(({ reason }) => reason)),
-      }),
-    },
+    isAlwaysShown: false,
+    show: (plan) => runWrite(plan, { ...target, ...run, isDryRun: true }),
+    run,
     summary(report) {
       const kubernetes = report.objects.length === 0 ? undefined : report.objects.map(reportObject);
       return countsSummary(report, 'restored', kubernetes);
@@ -54,8 +31,8 @@ export function objectsView(target: WriteTarget): PlanView {
   let isShown = false;
   const run: PlanView['run'] = {
     afterObjects,
-    async beforeObjects(planned) {
-      if (!isShown) await beforeObjects?.(planned);
+    async beforeObjects(planned, soFar) {
+      if (!isShown) await beforeObjects?.(planned, soFar);
       isShown = true;
     },
   };

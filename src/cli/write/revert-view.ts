@@ -8,7 +8,11 @@ import type { WritePlan } from '../../tools/write/apply-plan.js';
 import { prefixHint } from '../../tools/write/recovery/last-change.js';
 import type { RevertOptions, RevertPlan, RevertStep } from '../../tools/write/revert-plan.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
-import type { WriteReport } from '../../tools/write/write-report.js';
+import {
+  type KeyOutcome,
+  MAX_NAMED_KEYS,
+  type WriteReport,
+} from '../../tools/write/write-report.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { planText, remarksText, reportObject } from '../kubernetes/restore-report.js';
 import { briefFields, nameText } from '../read/action-lines.js';
@@ -22,7 +26,6 @@ import {
   runWrite,
   type Summary,
   type WriteRun,
-  withoutRepeats,
 } from './write-keys.js';
 import type { WriteTarget } from './write-target.js';
 
@@ -41,8 +44,7 @@ export function revertView(plan: RevertPlan, target: WriteTarget): PlanView {
   const { options } = plan;
   if (plan.touched.size === 0) throw nothingToTakeBack(plan);
   const run = {
-    // The keys that would be written are listed by `showPlan`, with their changed fields.
-    lineOf: withoutRepeats((outcome) => (outcome.change ? '' : outcomeLine(outcome))),
+    lineOf: linesWithoutRepeats(),
     remedies: options.onlyDeletions ? {} : REMEDIES,
   };
   return {
@@ -84,6 +86,21 @@ function revisionsText(runs: readonly RevisionRun[]): string {
   const isOne = runs.length === 1 && runs[0]?.first === runs[0]?.last;
   const texts = runs.map(({ first, last }) => (first === last ? first : `${first} to ${last}`));
   return `${isOne ? 'revision' : 'revisions'} ${texts.join(', ')}`;
+}
+
+/**
+ * Returns a function that gives the line for a key that is not as wanted, but only the first time.
+ * The dry run that shows the plan and the real run would otherwise both name each conflict.
+ */
+function linesWithoutRepeats(): (outcome: KeyOutcome) => string {
+  const printed = new Set<string>();
+  return (outcome) => {
+    // The keys that would be written are listed by `showPlan`, with their changed fields.
+    const line = outcome.change ? '' : outcomeLine(outcome);
+    if (printed.has(line)) return '';
+    if (printed.size < MAX_NAMED_KEYS) printed.add(line);
+    return line;
+  };
 }
 
 /** On a terminal, the plan for a single key is only that key's line, and any warnings. */

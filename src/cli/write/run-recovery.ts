@@ -6,6 +6,7 @@ import {
   type Recovery,
   type RecoveryPlan,
 } from '../../tools/write/recovery/recovery-plan.js';
+import type { StatePlan } from '../../tools/write/state-plan.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import type { WriteReport } from '../../tools/write/write-report.js';
 import { CommandFailure, ExitCode } from '../exit.js';
@@ -26,8 +27,8 @@ import type { WriteTarget } from './write-target.js';
 export interface Dialogue {
   /** Whether the user must agree to every plan, and not only to one with outdated values. */
   readonly asks?: boolean;
-  /** Whether the plan for a state is listed on stdout, even before a real run. */
-  readonly listsKeys?: boolean;
+  /** Replaces the usual view of the plan for a state. */
+  readonly stateView?: ((plan: StatePlan, target: WriteTarget) => PlanView) | undefined;
   /** Whether the user has chosen to read from backups, and so expects their age. */
   readonly namesBackups?: boolean;
   /** Whether the revisions are those of whole actions, which the user has accepted. */
@@ -46,7 +47,7 @@ export async function runRecovery(
   const { source } = wanted;
   const { terminal, isDryRun, isConfirmed } = target;
   let plan = await planFor(wanted, target);
-  const view = viewOf(wanted, plan, target, dialogue);
+  const view = viewOf(plan, target, dialogue);
   const selected = {
     source,
     revision: source === target.cluster ? plan.revision : undefined,
@@ -105,13 +106,12 @@ function withShortfalls(plan: RecoveryPlan, more: readonly Shortfall[]): Recover
 }
 
 function viewOf(
-  { kind }: Recovery,
-  { revert }: RecoveryPlan,
+  { revert, state }: RecoveryPlan,
   target: WriteTarget,
-  { listsKeys = false }: Dialogue,
+  { stateView }: Dialogue,
 ): PlanView {
   if (revert) return revertView(revert, target);
-  return kind === 'objects' ? objectsView(target) : keysView(target, listsKeys);
+  return state ? (stateView?.(state, target) ?? keysView(target)) : objectsView(target);
 }
 
 /**

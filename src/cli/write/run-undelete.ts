@@ -23,13 +23,13 @@ import type { Period } from '../args/time-flags.js';
 import { selectionScope } from '../kubernetes/selection-flags.js';
 import { noticesOn } from '../sources/named-source.js';
 import { connectedRequest, type Reader, withOpenKeys } from '../sources/open-keys.js';
-import { runRecovery } from './run-recovery.js';
+import { type Dialogue, runRecovery } from './run-recovery.js';
 import { type WriteTarget, writeTarget } from './write-target.js';
 
 const NOTHING_NEW =
   'If that state is from after the loss, --time, --rev or the name of a backup chooses an earlier one.\n';
 
-export interface Undeletion {
+export interface Undeletion extends Pick<Dialogue, 'stateView'> {
   readonly input: CommandLine;
   /** Undefined for the cluster and its context's backups. */
   readonly request: SourceRequest | undefined;
@@ -41,8 +41,8 @@ export interface Undeletion {
   readonly selection: Selection | undefined;
   /**
    * Set by `backup restore`, which has other defaults. It takes the keys of the latest state without
-   * a search for their deletion, copies them as they are into a cluster that has no Kubernetes
-   * namespaces, and lists its plan.
+   * a search for their deletion, and copies them as they are into a cluster that has no Kubernetes
+   * namespaces.
    */
   readonly isRestore?: boolean;
 }
@@ -85,13 +85,14 @@ export async function runUndelete(asked: Undeletion, reader: Reader): Promise<vo
         objectsIfIn: isRestore ? 'cluster' : 'source',
         onNotice: noticesOn(terminal),
       });
-      const dialogue = { listsKeys: isRestore, namesBackups: request !== undefined };
+      const dialogue = { stateView: asked.stateView, namesBackups: request !== undefined };
       const { earlier } = recovery;
       const report = await runRecovery(recovery, target, dialogue).finally(() => {
         if (earlier) terminal.error(earlierText(earlier, range, target));
       });
-      if (isRestore && report.written === 0 && isLatest(wanted.state)) terminal.error(NOTHING_NEW);
-      if (report.written === 0 && !(isRestore && report.count('unchanged'))) await ifNothingFound();
+      if (report.written > 0) return;
+      if (!isRestore) await ifNothingFound();
+      else if (isLatest(wanted.state)) terminal.error(NOTHING_NEW);
     } catch (error) {
       if (error instanceof NoChangeError) await ifNothingFound();
       throw location !== undefined && isJoined(source) ? withOtherBackupHint(error) : error;

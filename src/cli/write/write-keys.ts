@@ -6,11 +6,7 @@ import { shownKey } from '../../base/shown-key.js';
 import { type ApplyOptions, applyPlan, type WritePlan } from '../../tools/write/apply-plan.js';
 import { originText, type SourceStates } from '../../tools/write/recovery/origin.js';
 import { FLAG_REMEDIES } from '../../tools/write/write-policy.js';
-import {
-  type KeyOutcome,
-  MAX_NAMED_KEYS,
-  type WriteReport,
-} from '../../tools/write/write-report.js';
+import type { KeyOutcome, WriteReport } from '../../tools/write/write-report.js';
 import { leaseId } from '../output/go-text.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -38,8 +34,8 @@ export interface WriteRun extends ApplyOptions {
 export interface PlanView {
   /** Whether the plan is shown even if it is carried out without a question. */
   readonly isAlwaysShown: boolean;
-  /** Shows a plan by making a dry run of it, and returns the report of that. */
-  show(plan: WritePlan): Promise<WriteReport>;
+  /** Shows a plan. Returns the report of a dry run, which it must make if the command is one. */
+  show(plan: WritePlan): Promise<WriteReport | undefined>;
   /** The options of the real run. */
   readonly run: Partial<WriteRun>;
   summary(report: WriteReport): Summary;
@@ -86,27 +82,9 @@ export async function tellOrigin(
 }
 
 /** Names a key that is not as wanted, or that a dry run would write. */
-export function outcomeLine({ key, reason, change }: KeyOutcome, tense = 'would be'): string {
+export function outcomeLine({ key, reason, change }: KeyOutcome): string {
   if (change === undefined) return reason === undefined ? '' : `! ${quoteGo(key)} ${reason}\n`;
-  return `${{ created: '+', replaced: '~', deleted: '-' }[change]} ${quoteGo(key)} ${tense} ${change}\n`;
-}
-
-/** Names a key that a restored state lacks, and that stays. */
-export function extraLine({ key, result }: KeyOutcome): string {
-  return result === 'extra' ? `? ${quoteGo(key)} was created since\n` : '';
-}
-
-/** The dry run that shows a plan and the real run would otherwise both name each conflict. */
-export function withoutRepeats(
-  lineOf: (outcome: KeyOutcome) => string,
-): (outcome: KeyOutcome) => string {
-  const printed = new Set<string>();
-  return (outcome) => {
-    const line = lineOf(outcome);
-    if (printed.has(line)) return '';
-    if (outcome.reason && printed.size < MAX_NAMED_KEYS) printed.add(line);
-    return line;
-  };
+  return `${{ created: '+', replaced: '~', deleted: '-' }[change]} ${quoteGo(key)} would be ${change}\n`;
 }
 
 /** A command's own part of the result. Empty lines and undefined fields are left out. */
@@ -171,7 +149,7 @@ export function leftLines(
   ];
 }
 
-/** The summary of `import`, `undelete` and `backup restore`. */
+/** The summary of `import` and `undelete`. */
 export function countsSummary(report: WriteReport, verb: string, kubernetes?: PlainValue): Summary {
   const { written, grantedLeases, isDryRun } = report;
   const done = isDryRun ? `would be ${verb}` : verb;

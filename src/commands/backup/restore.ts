@@ -5,6 +5,7 @@ import { requireNoShortfall } from '../../base/shortfall.js';
 import { keyRange } from '../../cli/args/key-range.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
 import { backupFailure } from '../../cli/backup/backup-failure.js';
+import { differenceView } from '../../cli/backup/difference-view.js';
 import {
   checkRestoreFlags,
   dataTargetOf,
@@ -173,6 +174,7 @@ export default class BackupRestore extends RestoreCommand {
       wanted: { state },
       period: { since: undefined, until: undefined },
       isRestore: true,
+      stateView: differenceView,
     };
     const { flags: values, given } = this.parsedArguments;
     const session = await Session.open({

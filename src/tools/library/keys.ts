@@ -282,7 +282,7 @@ export async function applyRestore(
       onOutcomes(outcomes) {
         for (const { key, result: outcome, takenFrom } of outcomes) {
           if (takenFrom !== undefined) options.onTaken?.(key, takenFrom);
-          if (outcome === 'unchanged' || outcome === 'extra') continue;
+          if (outcome === 'unchanged') continue;
           result[outcome === 'written' ? 'written' : 'notRestored']++;
           onKey?.(key, outcome);
         }

@@ -116,7 +116,7 @@ export interface ApplyOptions extends OperationOptions, WritePolicy {
    * is read back gets a second outcome.
    */
   readonly onOutcomes?: ((outcomes: readonly KeyOutcome[]) => void | Promise<void>) | undefined;
-  readonly beforeObjects?: ((planned: ObjectPlan) => Promise<void>) | undefined;
+  readonly beforeObjects?: ((planned: ObjectPlan, soFar: WriteReport) => Promise<void>) | undefined;
   readonly afterObjects?: ((report: ObjectReport) => Promise<void>) | undefined;
   /** Gets what was done before an error. */
   readonly onFailure?: ((soFar: WriteReport) => void) | undefined;
@@ -165,7 +165,7 @@ async function stop(rehearsal: WriteReport, options: ApplyOptions): Promise<Writ
     ),
   );
   await options.onOutcomes?.(report.notWritten.filter(({ key }) => !ofObjects.has(keyText(key))));
-  for (const planned of report.objects) await options.beforeObjects?.(planned);
+  for (const planned of report.objects) await options.beforeObjects?.(planned, report);
   return report;
 }
 
@@ -326,7 +326,7 @@ export class Writer {
   async objects({ source, plan }: ObjectPlan): Promise<void> {
     const { restoreShortfalls } = await import('../kubernetes/objects/restore-shortfalls.js');
     const { report } = this;
-    await this.#options.beforeObjects?.({ source, plan });
+    await this.#options.beforeObjects?.({ source, plan }, report);
     for (const { keyValue } of report.isDryRun ? plan.writes.keys() : []) {
       const { key, value } = keyValue;
       const refusal = await this.#refusalOf({ key, content: { value, lease: 0n } });

@@ -7,7 +7,7 @@ import { RangeProbe } from '../sources/range-probe.js';
 import { eachKey, type KeySource, type SourceRange } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
 import type { PlanBatch, WritePlan, Writer } from './apply-plan.js';
-import { inBatches, stepToState } from './state-steps.js';
+import { inBatches, type StatePair, stepToState } from './state-steps.js';
 import type { KeyOutcome } from './write-report.js';
 
 /*
@@ -38,6 +38,8 @@ export interface StateOptions {
 export interface StatePlan extends WritePlan {
   /** The revision of the cluster that is compared. Keys that change after it are left alone. */
   readonly revision: number;
+  /** Yields every key of the range that either side has, in order. */
+  pairs(): AsyncIterable<StatePair>;
 }
 
 /**
@@ -51,11 +53,11 @@ export async function planState(options: StateOptions): Promise<StatePlan> {
   const present = { source: into, revision };
   const keysOf = (state: SourceState) =>
     eachKey(new RangeProbe(state.source, range), { range, revision: state.revision });
+  const pairs = () => joinKeys(keysOf(from), keysOf(present), 'lease');
 
   /** Yields the writes of plain keys, and collects those of Kubernetes objects for later. */
   async function* batches(writer: Writer, ofObjects: RegistryWrites): AsyncGenerator<PlanBatch> {
-    const pairs = joinKeys(keysOf(from), keysOf(present), 'lease');
-    for await (const batch of inBatches(pairs, (pair) => stepToState(pair.key, pair, writer))) {
+    for await (const batch of inBatches(pairs(), (pair) => stepToState(pair.key, pair, writer))) {
       options.signal?.throwIfAborted();
       const writes = new Set(await ofObjects.others(batch.writes));
       const taken = batch.writes.filter((write) => !writes.has(write));
@@ -66,12 +68,15 @@ export async function planState(options: StateOptions): Promise<StatePlan> {
         if (isBitmap) return [{ key, result: 'bitmap' }];
         return objects ? [] : [{ key, result: 'object' }];
       });
-      yield { writes: [...writes], leftOut: [...batch.leftOut, ...leftOut] };
+      // The keys that were never lost are no part of the report.
+      const differing = batch.leftOut.filter(({ result }) => result !== 'unchanged');
+      yield { writes: [...writes], leftOut: [...differing, ...leftOut] };
     }
   }
 
   return {
     revision,
+    pairs,
     source: from.source,
     async write(writer) {
       const { lostLeases } = writer.policy;

@@ -17,18 +17,28 @@ export type StatePair = KeyPair<KeyValue>;
 export type Step = PlannedWrite | KeyOutcome;
 
 /** Whether the cluster has a key as it is wanted, or as an earlier run has had to write it. */
-export async function isAsWanted(pair: StatePair, writer: Writer): Promise<boolean> {
+export async function isAsWanted(
+  pair: StatePair,
+  writer: Pick<Writer, 'dropsLease'>,
+): Promise<boolean> {
   if (pair.kind !== 'changed') return pair.kind === 'equal';
   const lacksLease = pair.differsIn === 'lease' && pair.after.lease === 0n;
   return lacksLease && (await writer.dropsLease(pair.before.lease));
 }
 
-/** @param key the name of the key in the cluster */
-export async function stepToState(key: Buffer, pair: StatePair, writer: Writer): Promise<Step> {
+/**
+ * Returns undefined for a key that only the cluster has, and that stays.
+ * @param key the name of the key in the cluster
+ */
+export async function stepToState(
+  key: Buffer,
+  pair: StatePair,
+  writer: Writer,
+): Promise<Step | undefined> {
   const { before: wanted, after: current } = pair;
   const { overwrites, deletesCreated } = writer.policy;
   if (await isAsWanted(pair, writer)) return { key, result: 'unchanged' };
-  if (!wanted && !deletesCreated) return { key, result: 'extra' };
+  if (!wanted && !deletesCreated) return undefined;
   if (wanted && current && !overwrites) return { key, result: 'kept' };
   const content = wanted && { value: wanted.value, lease: wanted.lease };
   return { key, content, notAfter: current?.modRevision ?? 0 };

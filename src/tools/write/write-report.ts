@@ -30,8 +30,7 @@ export const REASONS = {
   'deleted-again': 'was written, but has been deleted again',
 };
 
-/** `extra` is a key that only the cluster has. A restored state leaves it alone, which is no fault. */
-export type KeyResult = WriteResult | 'extra' | keyof typeof REASONS;
+export type KeyResult = WriteResult | keyof typeof REASONS;
 export type Reasons = Readonly<Partial<Record<KeyResult, string>>>;
 
 /** The ways in which a source may lack keys, although what it has is not damaged. */

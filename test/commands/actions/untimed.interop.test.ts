@@ -6,7 +6,7 @@ import { startRealEtcd } from '../../support/real-etcd.js';
 import { scaledSeeds } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { objectAt } from '../kubernetes-restore/scene.js';
-import { commandsFor, output } from '../time/support.js';
+import { commandsFor, ONLY_ORIGIN, output } from '../time/support.js';
 import { actionsIn, ON_TERMINAL } from './support.js';
 
 /* A real etcd records neither times nor writers, so nothing shows which revisions belong together. */

@@ -216,7 +216,7 @@ describe('from backups', () => {
       'pods/shop/orphan': WEB['pods/shop/web-1-a'] ?? {},
     });
     const { exitCode, stdout } = await empty.restore(await scene.backUp(), '--prefix=/registry/');
-    expect([exitCode, stdout]).toEqual([0, expect.stringContaining('4 keys restored')]);
+    expect([exitCode, stdout]).toEqual([0, expect.stringContaining('4 keys put back')]);
   });
 });
 

@@ -63,7 +63,7 @@ it('lists the plan in a dry run', async () => {
   await change('a/1=1', 'a/2=other', 'a/4=4');
   const argv = [`--endpoints=${endpoint}`, 'a/', '--rev=5', '--dry-run', '--overwrite'];
   expect(await runCommand(Undelete, argv)).toEqual({
-    stdout: '2 keys would be restored\nalready as wanted: 2 keys\n',
+    stdout: '2 keys would be restored\n',
     stderr: expect.stringMatching(
       /^From the history .*\n~ "a.2" would be replaced\n\+ "a.3" would be created\n$/,
     ),

@@ -365,7 +365,7 @@ it.each([
   expect((await to.client.lease.list()).leases).toHaveLength(2);
   const done = await to.json(line);
   expect([done.exitCode, await to.contents()]).toEqual([exitCode, words(after)]);
-  expect(done.granted_leases).toBe(flag === ' --with-leases' ? 1 : undefined);
+  expect(done.result.granted_leases).toBe(flag === ' --with-leases' ? 1 : undefined);
 });
 
 it('an undo joins revisions, and has a command for each permitted prefix that was written', async () => {

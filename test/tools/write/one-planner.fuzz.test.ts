@@ -96,9 +96,9 @@ async function check(seed: number, kind: Kind, way: number, pass: (millis: numbe
   };
 
   const dry = await run(`${line} --dry-run`);
-  const listed = [...`${dry.stdout}${dry.stderr}`.matchAll(/^([+~-]) "(.*?)"/gm)];
+  const listed = [...`${dry.stdout}${dry.stderr}`.matchAll(/^([+~?-]) "(.*?)"/gm)];
   expect(
-    listed.map(([, sign, key]) => `${sign} ${key}`),
+    listed.map(([, sign, key]) => `${sign === '?' ? '-' : sign} ${key}`),
     story.join('\n'),
   ).toEqual(planBetween(byKey(await site.contents()), wanted));
   expect(dry.stderr).toMatch(/^From the .*( ago)/m);

@@ -5,10 +5,8 @@ import { prefixRange } from '../../../src/index.js';
 import { Registry } from '../../../src/tools/kubernetes/objects/registry.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import type { KeySource } from '../../../src/tools/sources/source.js';
-import { applyPlan } from '../../../src/tools/write/apply-plan.js';
 import { planRevert } from '../../../src/tools/write/revert-plan.js';
 import { planState } from '../../../src/tools/write/state-plan.js';
-import type { KeyOutcome } from '../../../src/tools/write/write-report.js';
 import { jsonObject } from '../../support/kubernetes-objects.js';
 import { server } from '../cluster/mirror/scene.js';
 
@@ -78,9 +76,8 @@ it('a restore does not make the cluster count the rest of a large range for each
   const from = { source: open(), revision: await etcd.revision() };
   const plan = await planState({ from, into: open(), range });
   const reads = vi.spyOn(KvClient.prototype, 'range');
-  const planned: KeyOutcome[] = [];
-  const onOutcomes = (outcomes: readonly KeyOutcome[]) => void planned.push(...outcomes);
-  await applyPlan(plan, { client: etcd.client, isDryRun: true, onOutcomes });
+  const planned: { key: Buffer }[] = [];
+  for await (const pair of plan.pairs()) planned.push(pair);
   const responses = await Promise.all(reads.mock.results.map(({ value }) => value));
   reads.mockRestore();
   expect(planned.map(({ key }) => `${key}`)).toEqual(keys.toSorted());

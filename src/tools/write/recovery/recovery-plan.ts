@@ -16,7 +16,7 @@ import {
 import type { WritePlan } from '../apply-plan.js';
 import { revertWrites } from '../apply-revert.js';
 import { planRevert, type RevertOptions, type RevertPlan } from '../revert-plan.js';
-import { planState, type StateOptions } from '../state-plan.js';
+import { planState, type StateOptions, type StatePlan } from '../state-plan.js';
 import type { WritePolicy } from '../write-policy.js';
 import { outdatedStates } from './origin.js';
 
@@ -65,6 +65,8 @@ export interface RecoveryPlan extends WritePlan {
   readonly registryPrefix?: string;
   /** Only for changes. */
   readonly revert?: RevertPlan;
+  /** Only for a state. */
+  readonly state?: StatePlan;
   coverage(): Coverage | Promise<Coverage>;
 }
 
@@ -102,7 +104,7 @@ export async function planRecovery(
       const from = { source, revision: wanted.revision };
       const plan = await planState({ ...wanted, from, into, objects, decoding });
       const coverage = () => rangeCoverage(from, wanted.range);
-      return { ...plan, states: [wanted.revision], coverage };
+      return { ...plan, state: plan, states: [wanted.revision], coverage };
     }
     case 'objects': {
       const { plan, hiddenCount } = await planSelection(wanted, objects, decoding);
