@@ -86,9 +86,10 @@ export async function runUndelete(asked: Undeletion, reader: Reader): Promise<vo
         onNotice: noticesOn(terminal),
       });
       const dialogue = { stateView: asked.stateView, namesBackups: request !== undefined };
-      const { earlier } = recovery;
+      const { earlier, cutAt } = recovery;
       const report = await runRecovery(recovery, target, dialogue).finally(() => {
         if (earlier) terminal.error(earlierText(earlier, range, target));
+        if (cutAt) terminal.error(cutText(cutAt));
       });
       if (report.written > 0) return;
       if (!isRestore) await ifNothingFound();
@@ -99,6 +100,10 @@ export async function runUndelete(asked: Undeletion, reader: Reader): Promise<vo
     }
   };
   await withOpenKeys(reader, [request], { scope }, ([source]) => undeleteFrom(source));
+}
+
+function cutText(revision: number): string {
+  return `The deletions may have begun before revision ${revision}, where the history begins; --from with a backup restores earlier ones\n`;
 }
 
 /** Names the keys that were deleted before the restored series, and says how to restore them too. */

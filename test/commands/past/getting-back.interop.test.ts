@@ -84,6 +84,20 @@ describe.skipIf(!hasRealEtcd)('with the backups of a context', () => {
     expect(await contents()).toEqual(ALL);
   });
 
+  it.each([true, false])(
+    'a series is called doubtful only if it begins with the history: %s',
+    async (isCut) => {
+      const { cluster, backups, untimed, change, contents } = await start();
+      await change('a/1', 'a/2');
+      await cluster.compact();
+      await change(...(isCut ? [] : ['a/4=good', 'a/4=newer', 'a/4=good']), 'a/3', 'a/4');
+      const { stderr } = await untimed('undelete a/');
+      expect(stderr.includes('may have begun before revision 9'), stderr).toBe(isCut);
+      await output(untimed(`undelete a/ --from=${backups}`));
+      expect(await contents()).toEqual(ALL);
+    },
+  );
+
   it.each([
     ['a person', '', { ...PERSON, stdin: 'y\n' }, 0],
     ['a person who declines', '', { ...PERSON, stdin: 'n\n' }, 1],

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { compare, operation } from '../../../src/client/transactions.js';
 import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
+import { PERSON } from '../actions/support.js';
 import { backedUp } from '../sources/support.js';
 import { output, undoOf } from '../time/support.js';
 import { workplace } from './support.js';
@@ -149,8 +150,13 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
       await cluster.compact();
       const from = place === 'the log' ? ` --from=${etcd.dataDir}` : '';
       const line = `undelete -n shop --context=prod --settle=0s${from}`;
-      if (place === 'a gap') await output(bare(line), 7);
-      const { exitCode, stdout, stderr } = await bare(place === 'a gap' ? `${line} --yes` : line);
+      if (place === 'a gap') {
+        await output(bare(line), 7);
+        expect(await output(bare(line, { ...PERSON, stdin: 'n\n' }), 1)).toContain(
+          'Plan: 2 objects',
+        );
+      }
+      const { exitCode, stdout, stderr } = await bare(line, { ...PERSON, stdin: 'y\n' });
       const origin = place === 'the log' ? `the WAL of ${etcd.dataDir}` : `the backup ${backups}`;
       expect([exitCode, stderr]).toEqual([0, expect.stringContaining(origin)]);
       expect(stderr.includes('may be outdated')).toBe(place === 'a gap');

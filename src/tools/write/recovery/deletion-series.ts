@@ -32,8 +32,10 @@ export interface EarlierDeletions {
   readonly stateBeforeGap: number | undefined;
 }
 
-interface Series {
+export interface Series {
   readonly runs: readonly RevisionRun[];
+  /** Set if the series may have begun before this revision, where the history begins. */
+  readonly cutAt?: number | undefined;
   readonly earlier?: EarlierDeletions | undefined;
 }
 
@@ -54,14 +56,19 @@ export async function seriesUpTo(search: ChangeSearch, last: RevisionRun): Promi
   };
   const start = partsIn(source, 0, last.last).at(-1)?.from ?? compacted + 1;
   let found = await read(Math.max(start, last.first - MAX_PAUSE.revisions));
-  while (!found.hasEnded && found.from > (found.runs[0]?.first ?? 0) - MAX_PAUSE.revisions) {
+  /** Whether deletions from before what has been read could belong to the series. */
+  const mayGoOn = (revisions: number): boolean =>
+    !found.hasEnded && found.from > Math.max(2, (found.runs[0]?.first ?? 0) - revisions);
+  while (mayGoOn(MAX_PAUSE.revisions)) {
     const { from } = found;
     const further = await glanceAt(source, async () => {
       await extendTo(source, from - 2);
       const { compacted: oldest } = await source.revisions();
       const part = partsIn(source, 0, from - 1).at(-1);
+      // No series crosses a gap, which is read only to name what was deleted in it.
+      if (part?.isGap) return { ...(await read(part.from)), hasEnded: true };
       const wanted = from - Math.max(MAX_PAUSE.revisions, GROWTH * (last.first - from));
-      const next = part?.isGap ? part.from : Math.max(part?.from ?? oldest + 1, wanted);
+      const next = Math.max(part?.from ?? oldest + 1, wanted);
       return next < from ? read(next) : undefined;
     });
     if (further === undefined) break;
@@ -71,7 +78,8 @@ export async function seriesUpTo(search: ChangeSearch, last: RevisionRun): Promi
   const run = { first: runs[0]?.first ?? last.first, last: last.last };
   const begun = findBegunRun(before, search);
   if (begun) throw begunRunError(begun, [asTyped('restore the last deletions', run)]);
-  return { runs, earlier: stillMissing(before) };
+  const isCut = run.first < run.last && mayGoOn(MAX_UNTIMED_REVISIONS);
+  return { runs, earlier: stillMissing(before), cutAt: isCut ? found.from : undefined };
 }
 
 class SeriesSearch {

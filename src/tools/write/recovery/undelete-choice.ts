@@ -16,7 +16,7 @@ import type { RevisionRun } from '../touched-keys.js';
 import type { WritePolicy } from '../write-policy.js';
 import { certainState } from './certain-state.js';
 import { findDeletionInBackups, isStateMeant } from './deletion-in-backups.js';
-import { type EarlierDeletions, seriesUpTo } from './deletion-series.js';
+import { type Series, seriesUpTo } from './deletion-series.js';
 import {
   begunRunError,
   DoubtfulChangesError,
@@ -88,7 +88,7 @@ async function runsOfPeriod(request: UndeleteRequest): Promise<RevisionRun[]> {
  */
 export async function chooseUndeletion(
   request: UndeleteRequest,
-): Promise<Recovery & { readonly earlier?: EarlierDeletions | undefined }> {
+): Promise<Recovery & Omit<Series, 'runs'>> {
   const { source, range, selection, wanted, period, decoding, objectsIfIn } = request;
   const deletions = { kind: 'changes', source, range, selection, onlyDeletions: true } as const;
   if (period.since) {
