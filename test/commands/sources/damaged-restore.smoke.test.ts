@@ -10,6 +10,7 @@ import WalGrep from '../../../src/commands/wal/grep.js';
 import { startEtcd } from '../../../src/testing.js';
 import { runCommand } from '../../support/run-command.js';
 import { makeTempDir, type TempDir } from '../../support/temp-dir.js';
+import { ONLY_ORIGIN } from '../time/support.js';
 
 const KEY = '/registry/configmaps/shop/account';
 const object = (data: string) =>
@@ -90,7 +91,10 @@ it('backup restore --to accepts sound files, also without a hash', async () => {
   for (const file of [at('sound.db'), at('hashless.db'), databaseOf('sound')]) {
     await client.delete('/k/199');
     const argv = [file, `--to=${target.endpoint}`, '--prefix=/k/199'];
-    expect(await runCommand(BackupRestore, argv)).toMatchObject({ exitCode: 0, stderr: '' });
+    expect(await runCommand(BackupRestore, argv)).toMatchObject({
+      exitCode: 0,
+      stderr: ONLY_ORIGIN,
+    });
     expect((await client.get('/k/199'))?.value.toString()).toBe('x'.repeat(300));
   }
 });
