@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { startEtcd } from '../../../src/testing/start-etcd.js';
 import { objectAt, TERMINATING } from '../../commands/kubernetes-restore/scene.js';
+import { ONLY_ORIGIN } from '../../commands/time/support.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { clientOf, SAME_ID } from '../cluster/mirror/scene.js';
 import { interfere, startSite } from './site.js';
@@ -24,7 +25,7 @@ it.each([
   ['k=1 k k=2', 'undelete k', 7, 'k=2', /exists again/],
   ['k=1 k k=2', 'undelete k --overwrite', 0, 'k=1', /^$/],
   ['k=1 k/1=1 k/1', 'undelete k', 1, 'k=1', /no deletion of k/],
-  ['k/1=1 k/2=1 k/1 k/2', 'undelete k/', 0, 'k/2=1', /^$/],
+  ['k/1=1 k/2=1 k/1 k/2', 'undelete k/', 0, 'k/1=1 k/2=1', /^$/],
   ['k=1 k2=1 k k2', 'undelete k --rev=3', 0, 'k=1', /^$/],
   ['k=1 k', 'undelete k --rev=3', 1, '', /--rev 2 restores them/],
   ['k/1=1 k/2=1 k/1', 'undelete k/ --rev=4', 1, 'k/2=1', /--rev 3 restores them/],
@@ -48,10 +49,12 @@ it.each([
     await change(...words(history));
     const result = await run(line);
     // The keys of a history are written in one burst, and so look like one action.
-    const others = result.stderr.replace(
-      /^Warning: .* seems to include changes.*\n( {2}.*\n)+to include it: .*\n(this covers .*\n)?/m,
-      '',
-    );
+    const others = result.stderr
+      .replace(/^From the history .*\n/, '')
+      .replace(
+        /^Warning: .* seems to include changes.*\n( {2}.*\n)+to include it: .*\n(this covers .*\n)?/m,
+        '',
+      );
     expect({ ...result, stderr: others }).toMatchObject({
       exitCode,
       stderr: expect.stringMatching(told),
@@ -84,7 +87,10 @@ it('finds a last change that is compacted, and names a gap', async () => {
   await change('a/j=2', 'a/j=3', 'b=1');
   await compact();
   expect((await run('revert a/k -y')).stderr).toMatch(/after revision 7\n.*--from/);
-  expect(await run(`revert a/k -y --from=${file}`)).toMatchObject({ exitCode: 0, stderr: '' });
+  expect(await run(`revert a/k -y --from=${file}`)).toMatchObject({
+    exitCode: 0,
+    stderr: ONLY_ORIGIN,
+  });
   expect((await run(`revert a/j -y --from=${file}`)).stderr).toContain('gap at revisions 5 to 7');
   expect(await contents()).toEqual(['a/j=3', 'a/k=1']);
   await run(`revert a/j -y --from=${file} --rev=5..7`);
@@ -138,20 +144,25 @@ describe('with a second cluster', () => {
   });
 
   it.each([
-    ['--with-leases', '@9'],
+    ['', '@9'],
     ['--without-leases', ''],
-  ])('mv deletes nothing while the target lacks a lease, and advises %s', async (flag, lease) => {
+  ])('mv takes a leased key to the other cluster, with the flags "%s"', async (flag, lease) => {
     const { own, both } = await sites();
     await own.client.lease.grant({ ID: 9n, TTL: 3600 });
     await own.change('a/l=1@9');
-    const line = 'mv a/ --prefix --to=context:other';
-    expect(await own.run(line)).toMatchObject({
-      exitCode: 7,
-      stderr: expect.stringContaining(flag),
-    });
-    expect(await own.contents()).toHaveLength(2);
-    expect((await own.run(`${line} ${flag}`)).exitCode).toBe(0);
+    expect((await own.run(`mv a/ --prefix --to=context:other ${flag}`.trim())).exitCode).toBe(0);
     expect(await both()).toBe(` | a/k=own,a/l=1${lease},b/k=other`);
+  });
+
+  it('mv deletes nothing while the target lacks a lease that it may not grant', async () => {
+    const { own, both } = await sites();
+    await own.client.lease.grant({ ID: 9n, TTL: 3600 });
+    await own.change('a/l=1@9');
+    expect(await own.run('mv a/ --prefix --to=context:other --with-leases=false')).toMatchObject({
+      exitCode: 7,
+      stderr: expect.stringContaining('--without-leases'),
+    });
+    expect(await both()).toBe('a/k=own,a/l=1@9 | b/k=other');
   });
 
   it('mv keeps an original that changes while it is copied', async () => {
