@@ -75,8 +75,8 @@ afterAll(async () => {
 });
 beforeEach(async () => {
   await client.delete('/app/shade');
-  await client.put('/app/color', 'amber');
-  await client.put('/app/color', 'green');
+  // With only two colors, the last change would look like a revert of the one before it.
+  for (const color of ['red', 'amber', 'green']) await client.put('/app/color', color);
 });
 
 const NEW_LEASE = `"$(etcdkit lease grant 60 | cut -d' ' -f2)"`;
