@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
@@ -201,6 +201,36 @@ describe('a database has one verdict', () => {
     await expectVerdict(NO_INDEX, line, await snapshotOf(damaged));
     await expectVerdict(undefined, line, await snapshotOf(await writeMember(REQUESTS)));
   });
+});
+
+describe.each([
+  'snapshot restore --data-dir',
+  'snapshot restore --format=etcdkit --data-dir',
+  'backup restore --data-dir',
+  'backup restore --to-snapshot',
+])('%s', (command) => {
+  const renamed =
+    (name: string) =>
+    ({ [name]: rows = [], ...others }: Buckets): Buckets => ({ ...others, [`${name}!`]: rows });
+
+  async function expectRestore(fault: string | undefined, change: (all: Buckets) => Buckets) {
+    const directory = await tempDir();
+    const line = `${command}=${join(directory, 'restored')}`;
+    await expectVerdict(fault, line, await snapshotOf(await changed(change)));
+    expect(await readdir(directory)).toEqual(fault === undefined ? ['restored'] : []);
+  }
+
+  it.each(['key', 'lease', 'auth', 'meta'])(
+    'refuses to go without the rows of the bucket %s',
+    (name) => expectRestore(`the bucket ${name} has lost its name`, renamed(name)),
+  );
+
+  it.each([
+    ['a renamed bucket of alarms', renamed('alarm')],
+    ['a renamed bucket that it replaces', renamed('members_removed')],
+    ['a further bucket', (all: Buckets) => ({ ...all, notes: [row('a', 'b')] })],
+    ['an absent bucket', ({ authRoles: _, ...others }: Buckets) => others],
+  ])('accepts %s', (_name, change) => expectRestore(undefined, change));
 });
 
 it('takes a snapshot for sound whose keys were added to that of a new etcd 3.4', async () => {

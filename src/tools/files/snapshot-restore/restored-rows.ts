@@ -13,6 +13,7 @@ import { type DatabaseRowsOptions, databaseRows } from '../../../storage/bbolt/d
 import { FOLLOW_STATE_KEY, isFollowRow } from '../../../storage/follow-rows.js';
 import { META } from '../../../storage/mvcc/meta-rows.js';
 import { encodeRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { renamedBucketFault } from '../database/renamed-bucket.js';
 import { userKeyOf } from '../keys/key-rows.js';
 
 /** The restored member and its cluster. */
@@ -32,6 +33,17 @@ type ReplacedBucket = (typeof REPLACED_BUCKETS)[number];
 /** Whether a restore writes all rows of a bucket anew. */
 export function isReplacedBucket(name: string): boolean {
   return REPLACED_BUCKETS.some((replaced) => replaced === name);
+}
+
+/** A restored cluster has members of its own, and raises again an alarm that still holds. */
+const DISPENSABLE_BUCKETS: readonly Bucket[] = ['alarm', 'members', 'members_removed'];
+
+/** Returns a phrase such as `is damaged: ...` if a restore would go without rows that it needs. */
+export async function lostRowsFault(file: BboltFile): Promise<string | undefined> {
+  const names: string[] = [];
+  for await (const { name } of file.buckets()) names.push(name.toString('latin1'));
+  const needed = BUCKETS.filter((bucket) => !DISPENSABLE_BUCKETS.includes(bucket));
+  return renamedBucketFault(names, needed);
 }
 
 /** The rows of the small buckets that a restore changes in part. */

@@ -7,7 +7,7 @@ import { isLmdbFile } from '../../../storage/offline/database.js';
 import { HASH_BYTES, hasTrailingHash, withHash } from '../../../storage/snap/snapshot-checksum.js';
 import { readBboltFile } from '../bbolt/read-bbolt.js';
 import { checkFile, damageText } from '../database/verify-file.js';
-import { latestRevision, planBump, standbyRevision } from './restored-rows.js';
+import { latestRevision, lostRowsFault, planBump, standbyRevision } from './restored-rows.js';
 
 /* The second half of a restore for tools that restore a snapshot file themselves, as k3s does. */
 
@@ -33,8 +33,9 @@ export async function snapshotFileOf(
     });
   }
   if (skipsHashCheck) await removeHash(path);
-  // As in every restore, it is enough that all rows are readable: no better backup may exist.
-  const damage = damageText(await checkFile(nodeFs, path));
+  // As in every restore, it is enough that the rows can be found and read: no better backup may exist.
+  const damage =
+    damageText(await checkFile(nodeFs, path)) ?? (await readBboltFile(nodeFs, path, lostRowsFault));
   if (damage !== undefined) throw new ToolError('failed', `${path} ${damage}`);
   if (!skipsHashCheck && !(await removeHash(path))) {
     const hint = "a copy of a member's db has no hash: restore it with --skip-hash-check";

@@ -39,6 +39,7 @@ import { RestoreError, RestoreTarget, type TakeDirectory } from './restore-targe
 import {
   isReplacedBucket,
   latestRevision,
+  lostRowsFault,
   planChanges,
   RESTORED_TERM,
   type RestoredCluster,
@@ -319,6 +320,8 @@ async function restoreLmdb(
 }
 
 async function planOf(file: BboltFile, options: SnapshotRestoreOptions): Promise<RowChanges> {
+  const fault = await lostRowsFault(file);
+  if (fault !== undefined) throw new RestoreError(`the database ${fault}`);
   const latest = options.bumpRevision === 0n ? 0 : await latestRevision(file);
   const rows = { meta: await file.allRows('meta'), auth: await file.allRows('auth') };
   return plan(rows, latest, options);

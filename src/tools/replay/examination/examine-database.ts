@@ -6,7 +6,6 @@ import { decodeMember, formatId, type Member } from '../../../member/membership/
 import { type Agreement, agreementOf } from '../../../member/replay/comparison/agreement.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { BUCKETS } from '../../../storage/backend/backend.js';
 import type { ImportRecord, RecordedMismatch } from '../../../storage/import-record.js';
 import { META } from '../../../storage/mvcc/meta-rows.js';
 import {
@@ -23,7 +22,7 @@ import { DatabaseRowError } from '../../../storage/offline/row-error.js';
 import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
 import { withDatabase } from '../../files/database/database.js';
 import { decodeRow } from '../../files/database/decode-row.js';
-import { isBucketName } from '../../files/database/scan-keys.js';
+import { renamedBucketFault } from '../../files/database/renamed-bucket.js';
 import {
   storageVersionOf,
   UnknownStorageVersionError,
@@ -109,10 +108,7 @@ export async function withCheck(
     const fault = 'is damaged: it has keys, but does not record which entries it has applied';
     return { ...glanced, verdict, fault, position: undefined };
   }
-  const isAbsent = (bucket: string) => buckets.every(({ name }) => name !== bucket);
-  const hasUnknown = buckets.some(({ name }) => !isBucketName(Buffer.from(name, 'latin1')));
-  const hidden = hasUnknown ? BUCKETS.find(isAbsent) : undefined;
-  const fault = hidden && `is damaged: the bucket ${hidden} has lost its name`;
+  const fault = renamedBucketFault(buckets.map(({ name }) => name));
   return { ...glanced, verdict, fault: fault ?? glanced.fault };
 }
 
