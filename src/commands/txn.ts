@@ -35,7 +35,7 @@ put job "worker-1"
 get job
 
 A condition compares the value, version, create (revision), mod (revision) or lease of a key
-using =, !=, < or >.`;
+using =, !=, < or >. A lease id is hexadecimal, as lease grant prints it, or decimal, as in JSON.`;
   static override knownAs = ['transaction|multi|begin|commit|cas|incr|decr|mset|getset => --help'];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'txn [options]';
@@ -54,7 +54,14 @@ using =, !=, < or >.`;
       // but a script that calls `etcdctl` gets exactly the original error.
       const explainsEnd =
         this.invocation.program === 'etcdkit' || this.terminal.errorIsTerminal === true;
-      const request = await readTxn(reader, this.terminal, input.flags.interactive, explainsEnd);
+      const request = await readTxn(
+        reader,
+        this.terminal,
+        input.flags.interactive,
+        explainsEnd,
+        // A lease that has just expired has no time left, but still has its keys.
+        async (ID) => (await client.lease.timeToLive({ ID })).grantedTTL > 0,
+      );
       await writeOutput(this.terminal, printer.txnOutput(await client.kv.txn(request)));
     });
   }

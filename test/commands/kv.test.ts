@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { Client } from '../../src/client/client.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { refusingEndpoint } from '../support/refusing-endpoint.js';
 import { runBinary, startBinary } from '../support/run-binary.js';
@@ -64,6 +65,44 @@ describe.skipIf(!hasRealEtcd)('etcdctl against a real server', () => {
       stderr: 'Error: malformed comparison: ver("leased") >= "1" (unknown operator >=)\n',
     });
     await ctl(['lease', 'revoke', id]);
+  });
+
+  describe('a lease id of 16 digits without a letter in a txn', () => {
+    const compare = (key: string, id: string, operator = '=') =>
+      ctl(['txn'], { stdin: `lease("${key}") ${operator} "${id}"\n\n\n\n` });
+
+    async function putLeased(key: string, ID: bigint) {
+      const client = new Client({ endpoints: [server.endpoint] });
+      onTestFinished(() => client.close());
+      await client.lease.grant({ ID, TTL: 600 });
+      await client.kv.put({ key: Buffer.from(key), lease: ID });
+    }
+
+    it.each([
+      ['decimal', '2251799813685301', 2251799813685301n],
+      ['hexadecimal', '2251799813685302', 0x2251799813685302n],
+    ])('is %s if the cluster has that lease', async (key, text, id) => {
+      await putLeased(key, id);
+      expect((await compare(key, text)).stdout.toString()).toBe('SUCCESS\n');
+      expect((await compare(key, text, '!=')).stdout.toString()).toBe('FAILURE\n');
+    });
+
+    it("is no key's lease if the cluster has neither, and cannot be ordered", async () => {
+      await putLeased('other', 5n);
+      expect((await compare('other', '2251799813685303')).stdout.toString()).toBe('FAILURE\n');
+      expect((await compare('other', '2251799813685303', '<')).exitCode).toBe(3);
+    });
+
+    it('is refused if the cluster has both, with a form for each that works', async () => {
+      await putLeased('as decimal', 2251799813685304n);
+      await putLeased('as hexadecimal', 0x2251799813685304n);
+      const { exitCode, stdout, stderr } = await compare('as decimal', '2251799813685304');
+      expect({ exitCode, stdout: stdout.toString() }).toEqual({ exitCode: 3, stdout: '' });
+      const [, decimal = '', hexadecimal = ''] =
+        /"(\w+)" if it is decimal, or "(\w+)" if it is hexadecimal/.exec(stderr) ?? [];
+      expect((await compare('as decimal', decimal)).stdout.toString()).toBe('SUCCESS\n');
+      expect((await compare('as hexadecimal', hexadecimal)).stdout.toString()).toBe('SUCCESS\n');
+    });
   });
 
   it('prints the usage if a request in a txn has an invalid flag', async () => {

@@ -11,6 +11,7 @@ import {
 } from '../../../client/transactions.js';
 import type { Compare } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
+import { type LeaseExists, leaseReadings, meantLease } from './compared-lease.js';
 
 const OPERATORS: readonly CompareOperator[] = ['=', '!=', '<', '>'];
 
@@ -33,23 +34,12 @@ const PROPERTIES: Readonly<Record<string, Property>> = {
 };
 
 /**
- * Matches a lease id that is taken as hexadecimal: one with 16 digits, as `lease grant` prints it,
- * or one with at least one letter. Any other id is taken as decimal.
- */
-const HEXADECIMAL_ID = /^(?:[\da-f]{16}|\d*[a-f][\da-f]*)$/i;
-
-/** Parses a lease id in hexadecimal, or in decimal as printed in JSON output. */
-function leaseId(text: string): bigint {
-  return parseGoInt(text, HEXADECIMAL_ID.test(text) ? 16 : 10);
-}
-
-/**
  * Parses a condition of a txn: `<target>("<key>") <op> "<value>"`. etcdctl 3.7 panics for an
  * unknown operator and for every `lease` condition. Here an unknown operator is an ordinary error,
  * and `lease` conditions work.
  * @throws CommandFailure
  */
-export function parseCompare(line: string): Compare {
+export async function parseCompare(line: string, leaseExists: LeaseExists): Promise<Compare> {
   const open = line.indexOf('(');
   if (open < 0) throw invalid(`malformed comparison: ${line}`);
   const target = line.slice(0, open);
@@ -62,16 +52,18 @@ export function parseCompare(line: string): Compare {
   if (relation === undefined) {
     throw invalid(`malformed comparison: ${line} (unknown operator ${operator})`);
   }
-  try {
-    return compare(argumentBytes(key), property, relation, parseValue(property, value));
-  } catch {
-    throw invalid(`invalid txn compare request: ${line}`);
-  }
-}
-
-function parseValue(property: Property, text: string): ComparedProperties[Property] {
-  if (property === 'value') return argumentBytes(text);
-  return property === 'lease' ? leaseId(text) : clampToSafe(parseGoInt(text, 10));
+  const number = <Parsed>(parse: (text: string) => Parsed): Parsed => {
+    try {
+      return parse(value);
+    } catch {
+      throw invalid(`invalid txn compare request: ${line}`);
+    }
+  };
+  const condition = (operand: ComparedProperties[Property]): Compare =>
+    compare(argumentBytes(key), property, relation, operand);
+  if (property === 'value') return condition(argumentBytes(value));
+  if (property !== 'lease') return condition(number((text) => clampToSafe(parseGoInt(text, 10))));
+  return condition(await meantLease(number(leaseReadings), relation, leaseExists));
 }
 
 interface Operands {

@@ -8,6 +8,7 @@ import { CommandFailure, ExitCode } from '../../exit.js';
 import type { LineReader } from '../../terminal/line-reader.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { parseCompare } from './compare.js';
+import type { LeaseExists } from './compared-lease.js';
 import { parseRequest } from './request.js';
 
 /**
@@ -24,6 +25,7 @@ export async function readTxn(
   terminal: Terminal,
   interactive: boolean,
   explainsEnd: boolean,
+  leaseExists: LeaseExists,
 ): Promise<TxnRequest> {
   const section = async <Item>(
     prompt: string,
@@ -41,8 +43,8 @@ export async function readTxn(
     parseRequest(line, readInput, (usage, flags) =>
       terminal.error(`${commandUsage(usage, flags)}\n`),
     );
-  const compare = await section<Compare>('compares:', 'conditions', async (line) =>
-    parseCompare(line),
+  const compare = await section<Compare>('compares:', 'conditions', (line) =>
+    parseCompare(line, leaseExists),
   );
   const success = await section('success requests (get, put, del):', 'success requests', request);
   const failure = await section('failure requests (get, put, del):', 'failure requests', request);

@@ -2,6 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { parseCompare } from '../../../../src/cli/etcdctl/txn/compare.js';
 import { CommandFailure } from '../../../../src/cli/exit.js';
 
+/** An id with one reading costs no request. */
+const neverAsked = () => Promise.reject(new Error('the cluster was asked'));
+
 describe('parseCompare', () => {
   it.each([
     ['ver("k") > "3"', 1, 0, { $case: 'version', value: 3 }],
@@ -14,8 +17,9 @@ describe('parseCompare', () => {
     ['lease("k") = "75d9a28759684106"', 0, 4, { $case: 'lease', value: 0x75d9a28759684106n }],
     ['lease("k") = "0000000000000255"', 0, 4, { $case: 'lease', value: 0x255n }],
     ['lease("k") = "8491997274588070150"', 0, 4, { $case: 'lease', value: 0x75d9a28759684106n }],
-  ])('parses %s', (line, result, target, targetUnion) => {
-    expect(parseCompare(line)).toEqual({
+    ['lease("k") = "8491997274588070"', 0, 4, { $case: 'lease', value: 8491997274588070n }],
+  ])('parses %s', async (line, result, target, targetUnion) => {
+    expect(await parseCompare(line, neverAsked)).toEqual({
       result,
       target,
       targetUnion,
@@ -33,7 +37,22 @@ describe('parseCompare', () => {
     ['val("k") >= "1"', 'malformed comparison: val("k") >= "1" (unknown operator >=)'],
     ['ver("k") = "x"', 'invalid txn compare request: ver("k") = "x"'],
     ['toString("k") = "x"', 'malformed comparison: toString("k") = "x" (unknown target toString)'],
-  ])('rejects %s', (line, message) => {
-    expect(() => parseCompare(line)).toThrow(new CommandFailure(3, message));
+    ['lease("k") = "x"', 'invalid txn compare request: lease("k") = "x"'],
+  ])('rejects %s', async (line, message) => {
+    await expect(parseCompare(line, neverAsked)).rejects.toThrow(new CommandFailure(3, message));
+  });
+
+  it('reads both printed forms of the ids of every member', async () => {
+    // etcd puts the low bits of the member's id before the time and a counter.
+    const misread = [];
+    for (let member = 0n; member < 0x8000n; member++) {
+      const id = (member << 48n) | 0x1234_5678_9012n;
+      for (const form of [id.toString(16).padStart(16, '0'), `${id}`]) {
+        const line = `lease("k") = "${form}"`;
+        const { targetUnion } = await parseCompare(line, async (asked) => asked === id);
+        if (targetUnion?.value !== id) misread.push(form);
+      }
+    }
+    expect(misread).toEqual([]);
   });
 });
