@@ -35,7 +35,7 @@ put job "worker-1"
 get job
 
 A condition compares the value, version, create (revision), mod (revision) or lease of a key
-using =, !=, < or >. A lease id is hexadecimal, as lease grant prints it, or decimal, as in JSON.`;
+using =, !=, < or >. A lease id is hexadecimal, as lease grant prints it. The decimal form of JSON is accepted for the ids that etcd chooses.`;
   static override knownAs = ['transaction|multi|begin|commit|cas|incr|decr|mset|getset => --help'];
   static override formats = RESPONSE_FORMATS;
   static override usage = 'txn [options]';

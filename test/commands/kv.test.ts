@@ -67,15 +67,15 @@ describe.skipIf(!hasRealEtcd)('etcdctl against a real server', () => {
     await ctl(['lease', 'revoke', id]);
   });
 
-  describe('a lease id of 16 digits without a letter in a txn', () => {
+  describe('a lease id without a letter in a txn', () => {
     const compare = (key: string, id: string, operator = '=') =>
-      ctl(['txn'], { stdin: `lease("${key}") ${operator} "${id}"\n\n\n\n` });
+      ctl(['txn'], { stdin: `lease("ids/${key}") ${operator} "${id}"\n\n\n\n` });
 
     async function putLeased(key: string, ID: bigint) {
       const client = new Client({ endpoints: [server.endpoint] });
       onTestFinished(() => client.close());
       await client.lease.grant({ ID, TTL: 600 });
-      await client.kv.put({ key: Buffer.from(key), lease: ID });
+      await client.kv.put({ key: Buffer.from(`ids/${key}`), lease: ID });
     }
 
     it.each([
@@ -87,21 +87,22 @@ describe.skipIf(!hasRealEtcd)('etcdctl against a real server', () => {
       expect((await compare(key, text, '!=')).stdout.toString()).toBe('FAILURE\n');
     });
 
-    it("is no key's lease if the cluster has neither, and cannot be ordered", async () => {
-      await putLeased('other', 5n);
-      expect((await compare('other', '2251799813685303')).stdout.toString()).toBe('FAILURE\n');
-      expect((await compare('other', '2251799813685303', '<')).exitCode).toBe(3);
+    it('is hexadecimal, as in etcdctl 3.6, if the cluster has both leases or neither', async () => {
+      await putLeased('ten', 10n);
+      await putLeased('sixteen', 0x10n);
+      expect((await compare('sixteen', '10')).stdout.toString()).toBe('SUCCESS\n');
+      expect((await compare('ten', '10')).stdout.toString()).toBe('FAILURE\n');
+      expect((await compare('sixteen', '12', '<')).stdout.toString()).toBe('SUCCESS\n');
     });
 
-    it('is refused if the cluster has both, with a form for each that works', async () => {
-      await putLeased('as decimal', 2251799813685304n);
-      await putLeased('as hexadecimal', 0x2251799813685304n);
-      const { exitCode, stdout, stderr } = await compare('as decimal', '2251799813685304');
+    it('is refused if it is short and only a decimal lease exists, with a form for each', async () => {
+      await putLeased('short', 1234n);
+      const { exitCode, stdout, stderr } = await compare('short', '1234');
       expect({ exitCode, stdout: stdout.toString() }).toEqual({ exitCode: 3, stdout: '' });
       const [, decimal = '', hexadecimal = ''] =
         /"(\w+)" if it is decimal, or "(\w+)" if it is hexadecimal/.exec(stderr) ?? [];
-      expect((await compare('as decimal', decimal)).stdout.toString()).toBe('SUCCESS\n');
-      expect((await compare('as hexadecimal', hexadecimal)).stdout.toString()).toBe('SUCCESS\n');
+      expect((await compare('short', decimal)).stdout.toString()).toBe('SUCCESS\n');
+      expect((await compare('short', hexadecimal)).stdout.toString()).toBe('FAILURE\n');
     });
   });
 

@@ -98,7 +98,7 @@ export const TXN = [
   run('txn', {
     name: 'txn that compares a lease',
     setup: [grant(), putLeased('k', 'v')],
-    stdin: 'lease("k") = "1234"\n\n\n\n',
+    stdin: 'lease("k") = "4d2"\n\n\n\n',
     varies: ['addresses'],
     program: [leasePanics],
   }),

@@ -63,7 +63,7 @@ export async function parseCompare(line: string, leaseExists: LeaseExists): Prom
     compare(argumentBytes(key), property, relation, operand);
   if (property === 'value') return condition(argumentBytes(value));
   if (property !== 'lease') return condition(number((text) => clampToSafe(parseGoInt(text, 10))));
-  return condition(await meantLease(number(leaseReadings), relation, leaseExists));
+  return condition(await meantLease(number(leaseReadings), leaseExists));
 }
 
 interface Operands {

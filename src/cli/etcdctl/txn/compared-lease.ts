@@ -1,57 +1,54 @@
 /**
- * Reads the lease id in a condition of `txn`. `lease grant` prints an id as 16 hexadecimal digits,
- * and `-w json` prints it in decimal. Both are accepted.
+ * Reads the lease id in a condition of `txn`. It is hexadecimal, as `lease grant` prints it and as
+ * etcdctl 3.6 reads it. `-w json` prints ids in decimal, so those are accepted where that is no guess.
  */
 
 import { parseGoInt } from '../../../base/flags/flag-values.js';
-import type { CompareOperator } from '../../../client/transactions.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { leaseId } from '../../output/go-text.js';
 
 /** Asks the cluster whether it has a lease. */
 export type LeaseExists = (id: bigint) => Promise<boolean>;
 
-/** Matches an id with a letter, or one that is padded with zeros, which a decimal id never is. */
-const HEXADECIMAL = /^(?:0\d{15}|\d*[a-f][\da-f]*)$/i;
-
-/**
- * Matches an id that either form prints. A first digit of 8 or 9 would be out of range in
- * hexadecimal. An id begins with bits of the id of the member that has granted it, so about one
- * member in a thousand grants nothing but ids of 16 decimal digits.
- */
-const EITHER = /^[1-7]\d{15}$/;
-
-/**
- * Returns the ids that the text can mean: one, or the hexadecimal reading and the decimal one.
- * @throws Error if it is no id
- */
-export function leaseReadings(text: string): LeaseReadings {
-  if (EITHER.test(text)) return [parseGoInt(text, 16), parseGoInt(text, 10)];
-  return [parseGoInt(text, HEXADECIMAL.test(text) ? 16 : 10)];
+interface LeaseReadings {
+  readonly id: bigint;
+  /** Set if the text is also another id in decimal. */
+  readonly decimal?: bigint;
 }
 
-type LeaseReadings = readonly [only: bigint] | readonly [hexadecimal: bigint, decimal: bigint];
+/** Matches a number without padding that is out of range in hexadecimal. */
+const ONLY_DECIMAL = /^-?(?:[89]\d{15}|[1-9]\d{16,})$/;
+/** Matches any other number without padding, unless it is one digit and so reads the same. */
+const EITHER = /^-?[1-9]\d+$/;
 
 /**
- * Returns the lease that a condition means. Of two readings, that is the one that the cluster has.
+ * The ids that etcd chooses have at least this many decimal digits. They contain a time, so no two
+ * are readings of one text. Those that applications choose, such as 10 and 16, may well be.
+ */
+const CHOSEN_BY_ETCD_DIGITS = 15;
+
+/** @throws Error if the text is no id */
+export function leaseReadings(text: string): LeaseReadings {
+  if (ONLY_DECIMAL.test(text)) return { id: parseGoInt(text, 10) };
+  const id = parseGoInt(text, 16);
+  return EITHER.test(text) ? { id, decimal: parseGoInt(text, 10) } : { id };
+}
+
+/**
+ * Returns the lease that a condition means.
  * @throws CommandFailure if the outcome of the condition would depend on a guess
  */
 export async function meantLease(
-  readings: LeaseReadings,
-  operator: CompareOperator,
+  { id, decimal }: LeaseReadings,
   exists: LeaseExists,
 ): Promise<bigint> {
-  if (readings.length === 1) return readings[0];
-  const [hexadecimal, decimal] = readings;
-  const [hasHexadecimal, hasDecimal] = await Promise.all(readings.map(exists));
-  if (hasHexadecimal !== hasDecimal) return hasHexadecimal ? hexadecimal : decimal;
-  // No key has a lease that does not exist, so a test of equality ends alike for both.
-  if (!hasHexadecimal && (operator === '=' || operator === '!=')) return hexadecimal;
+  if (decimal === undefined || (await exists(id)) || !(await exists(decimal))) return id;
+  if (String(decimal).length >= CHOSEN_BY_ETCD_DIGITS) return decimal;
   throw new CommandFailure(
     ExitCode.InvalidInput,
-    `the lease id ${decimal} may be decimal or hexadecimal, and the cluster has ${hasDecimal ? 'both leases' : 'neither lease'}`,
+    `the cluster has a lease ${decimal} in decimal, but none in hexadecimal`,
     {
-      hint: `nothing was sent: write "${leaseId(decimal)}" if it is decimal, or "${hexadecimal}" if it is hexadecimal`,
+      hint: `nothing was sent: write "${leaseId(decimal)}" if it is decimal, or "${leaseId(id)}" if it is hexadecimal`,
     },
   );
 }

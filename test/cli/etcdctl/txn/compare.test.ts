@@ -46,7 +46,7 @@ describe('parseCompare', () => {
     // etcd puts the low bits of the member's id before the time and a counter.
     const misread = [];
     for (let member = 0n; member < 0x8000n; member++) {
-      const id = (member << 48n) | 0x1234_5678_9012n;
+      const id = (member << 48n) | 0x9234_5678_9012n;
       for (const form of [id.toString(16).padStart(16, '0'), `${id}`]) {
         const line = `lease("k") = "${form}"`;
         const { targetUnion } = await parseCompare(line, async (asked) => asked === id);
