@@ -30,7 +30,7 @@ function verdictLines(file: string, verdict: VerifiedFile): string {
   const { buckets, scannedKeyRows, scannedRevision } = verdict.salvage;
   const saved = buckets.map((bucket) => `  ${bucketText(bucket)}`);
   return [
-    `${file}: DAMAGED: ${damageText(verdict.damage)}`,
+    `${file}: DAMAGED: ${damageText(verdict.damage).replace(/^it is damaged: /, '')}`,
     'readable:',
     ...(saved.length > 0 ? saved : ['  no bucket']),
     `on all leaf pages of the file: ${counted(scannedKeyRows, 'row')} of keys, up to revision ${scannedRevision} (dump-db scan-keys shows them)`,

@@ -14,7 +14,7 @@ import { otherPartDamage } from './member-findings.js';
  */
 export async function verifyDatabase(name: string, input: SourceInput): Promise<void> {
   const { terminal, format } = input;
-  const { file, verdict, others } = await withSource(namedSource(name, input), (opened) =>
+  const { file, verdict, others, caveats } = await withSource(namedSource(name, input), (opened) =>
     withProgress(terminal, format, 'verifying', async (onProgress) => {
       const path = await opened.path();
       const found = await examineDatabaseAt(nodeFs, path, onProgress);
@@ -23,6 +23,7 @@ export async function verifyDatabase(name: string, input: SourceInput): Promise<
     }),
   );
   terminal.out(format === 'json' ? verdictJson(file, verdict) : verdictText(file, verdict));
+  for (const caveat of caveats) terminal.error(`Warning: ${caveat}\n`);
   requireNoShortfall(otherPartDamage(name, others), 'the member is damaged');
   if (!verdict.isSound) throw new CommandFailure(ExitCode.Error);
 }

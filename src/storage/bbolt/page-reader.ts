@@ -249,6 +249,12 @@ function branchElementEnd(element: Buffer): number {
   return element.readUInt32LE(0) + element.readUInt32LE(4);
 }
 
+/** Whether both meta pages are valid. Otherwise the one that is read may be that of an older commit. */
+export async function hasBothMetaPages(file: FileHandle): Promise<boolean> {
+  const first = decodeMetaPage(await file.read(0, PAGE_BYTES), 0);
+  return typeof first !== 'string' && (await readMetaAt(file, first.pageBytes)) !== undefined;
+}
+
 /** Returns the valid meta page with the newer transaction. */
 async function readMeta(file: FileHandle): Promise<BboltMeta> {
   const first = decodeMetaPage(await file.read(0, PAGE_BYTES), 0);

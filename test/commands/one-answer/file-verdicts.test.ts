@@ -195,6 +195,26 @@ describe('a database has one verdict', () => {
     await expectVerdict(fault, 'backup verify', snapshot);
   });
 
+  it('and says "damaged" once', async () => {
+    const { database } = await changed(withMeta({ consistent_index: undefined }));
+    expect((await etcdkit('db verify', database)).stdout).toContain(`DAMAGED: ${NO_INDEX}`);
+  });
+
+  it.each(['db verify', 'backup verify'])('and %s says what that leaves open', async (line) => {
+    const member = await writeMember(REQUESTS);
+    const warnings = async (path: string) => {
+      const { stderr, exitCode } = await etcdkit(line, path);
+      return [exitCode, /no hash/.test(stderr), /meta pages/.test(stderr)];
+    };
+    expect(await warnings(await snapshotOf(member))).toEqual([0, false, false]);
+    expect(await warnings(member.database)).toEqual([0, true, false]);
+    const sound = await readFile(member.database);
+    for (const at of [40, 4096 + 40]) {
+      await writeFile(member.database, sound.with(at, (sound[at] ?? 0) ^ 1));
+      expect(await warnings(member.database)).toEqual([0, true, true]);
+    }
+  });
+
   it('when a snapshot is added to a store', async () => {
     const line = `backup run --to=${await tempDir()} --from`;
     const damaged = await changed(withMeta({ consistent_index: undefined }));

@@ -1,5 +1,8 @@
 /** See `../warnings.test.ts`. */
 export const FILE_WARNINGS: Record<string, string[]> = {
+  'cli/salvage/verify-database.ts': [
+    "a file without a hash, or with one valid meta page, is a whole state at the revision that is printed; any copy of a member's db may be behind its WAL, and a restore refuses it by default",
+  ],
   'cli/sources/database-only.ts': [
     "the WAL beside a database file has later changes: the user has named that file, which is the way to ask for the database as it is, and the member's files stay unchanged",
   ],

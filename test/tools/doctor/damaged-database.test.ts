@@ -51,7 +51,7 @@ it('a member of a cluster is told to repair its database, not to restore a backu
 
 it('a member whose peers were removed is told to restore a backup', async () => {
   const verdict = await verdictOf('is removed');
-  expect(verdict.title).toMatch(/^No member can start/);
+  expect(verdict.title).toMatch(/^No member can safely start/);
   expect(commandsOf(verdict).join()).toContain('snapshot restore');
 });
 
@@ -74,7 +74,7 @@ it('a member whose repair was interrupted is told to start again', async () => {
 
 it('a member that has used up its repairs is not told to start again', async () => {
   const verdict = await verdictOf('stays', MAX_REPAIRS);
-  expect(verdict.title).toMatch(/^No member can start/);
+  expect(verdict.title).toMatch(/^No member can safely start/);
   expect(verdict.evidence.join()).toContain('probably failing');
 });
 

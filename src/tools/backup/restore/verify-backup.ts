@@ -1,8 +1,7 @@
 import { join } from 'node:path';
 import type { Clock } from '../../../base/platform/time/clock.js';
-import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
 import { BackupDamage } from '../../archives/damage.js';
-import { damagePhrase } from '../../replay/examination/file-verdict.js';
+import { caveatsOf, damagePhrase } from '../../replay/examination/file-verdict.js';
 import { manifestFile } from '../../stores/file-names.js';
 import type { BackupStore } from '../../stores/store.js';
 import { readManifest, writeManifest } from '../catalog.js';
@@ -57,11 +56,7 @@ export async function verifyBackup(options: VerifyBackupOptions): Promise<Snapsh
   options.signal?.throwIfAborted();
   const damage = await damagePhrase(fs, path);
   if (damage !== undefined) throw new BackupDamage(`its database ${damage}`);
-  if (!hasTrailingHash((await fs.stat(path))?.size ?? 0)) {
-    options.onWarning?.(
-      'the file has no hash at its end, so corrupted values cannot be detected; a restore needs --skip-hash-check',
-    );
-  }
+  for (const caveat of await caveatsOf(fs, path)) options.onWarning?.(caveat);
   const facts = await snapshotFacts(fs, path);
   if (manifest !== undefined) compare(facts, manifest);
   options.signal?.throwIfAborted();

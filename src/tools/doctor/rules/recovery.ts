@@ -46,7 +46,7 @@ export function recovery(
   const { path, damage, lacksWalDirectory } = directory;
   const title = directory.isMismatched
     ? `The database in ${path} does not match its WAL`
-    : `No member can start from ${path}`;
+    : `No member can safely start from ${path}`;
   const verdict = { title, evidence: damage };
   const found = { ...verdict, ...remedy(facts, directory, isRemoved) };
   const hasSettings = facts.settings?.some((settings) => settings.directory === path);

@@ -1,4 +1,8 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { withOpenFile } from '../../../base/platform/files/whole-file.js';
+import { hasBothMetaPages } from '../../../storage/bbolt/page-reader.js';
+import { isLmdbFile } from '../../../storage/offline/database.js';
+import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
 import {
   checkFile,
   type FileCheck,
@@ -12,6 +16,11 @@ import { faultOf, type Progress, withCheck } from './examine-database.js';
  * is the one that `doctor` gives on the same file in a data directory. Unlike there, an error of the
  * disk is thrown, so that no backup is recorded as damaged because of its temporary copy.
  */
+
+const NO_HASH =
+  'the file has no hash at its end, so corrupted values cannot be detected; a restore needs --skip-hash-check';
+const ONE_META_PAGE =
+  "one of the two meta pages is invalid, so the last commit may be missing; a member's WAL would have it";
 
 /**
  * Returns a phrase such as `is damaged: ...`, or undefined if the file is sound.
@@ -31,6 +40,20 @@ export async function verifyFile(
   const check = await checkFile(fs, path, onProgress);
   const fault = check.isSound ? faultOf(await withCheck(fs, path, check)) : undefined;
   return withReadableParts(fs, path, fault === undefined ? check : damagedAsWhole(`it ${fault}`));
+}
+
+/**
+ * Returns what the verdict "sound" does not cover in a file of etcd's format that has no log with it.
+ * @throws ErrnoException
+ */
+export async function caveatsOf(fs: Fs, path: string): Promise<string[]> {
+  if (await isLmdbFile(fs, path)) return [];
+  return withOpenFile(fs, path, { read: true }, async (file) => {
+    const caveats: string[] = [];
+    if (!hasTrailingHash(await file.size())) caveats.push(NO_HASH);
+    if (!(await hasBothMetaPages(file))) caveats.push(ONE_META_PAGE);
+    return caveats;
+  });
 }
 
 /** Describes damage that lies in no single page or row. */

@@ -5,7 +5,7 @@ import { type VerifiedFile, withReadableParts } from '../../files/database/verif
 import { inspectLog, type LogVerdict } from '../../wal/verify-log.js';
 import type { Progress } from './examine-database.js';
 import { examineMember } from './examine-member.js';
-import { damagedAsWhole, verifyFile } from './file-verdict.js';
+import { caveatsOf, damagedAsWhole, verifyFile } from './file-verdict.js';
 import { type Finding, isOfDatabase, problemsIn } from './finding.js';
 import { memberFiles } from './member-files.js';
 
@@ -65,7 +65,9 @@ export async function examineDatabaseAt(
   fs: Fs,
   path: string,
   onProgress?: Progress,
-): Promise<PartVerdict<VerifiedFile> & { readonly file: string }> {
+): Promise<
+  PartVerdict<VerifiedFile> & { readonly file: string; readonly caveats: readonly string[] }
+> {
   const examination = (await isStoppedMember(fs, path))
     ? await examineMember(fs, { dataDirectory: path }, onProgress)
     : undefined;
@@ -77,7 +79,14 @@ export async function examineDatabaseAt(
     ? withReadableParts(fs, file, database.verdict)
     : verifyFile(fs, file, onProgress));
   const misfit = all.find(isOfDatabase);
-  if (!verdict.isSound || misfit === undefined) return { file, verdict, others };
+  // In a member's directory, the log makes up for what the file alone cannot show.
+  const caveats = verdict.isSound && file === path ? await caveatsOf(fs, file) : [];
+  if (!verdict.isSound || misfit === undefined) return { file, verdict, others, caveats };
   const reason = misfit.text.replace(`the database ${file} `, 'it ');
-  return { file, verdict: await withReadableParts(fs, file, damagedAsWhole(reason)), others };
+  return {
+    file,
+    verdict: await withReadableParts(fs, file, damagedAsWhole(reason)),
+    others,
+    caveats,
+  };
 }
