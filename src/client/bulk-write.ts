@@ -62,6 +62,11 @@ export interface BulkWriteOptions {
    */
   readonly supplyLease?: ((id: bigint, key: Buffer) => Promise<boolean>) | undefined;
   /**
+   * Called once for each lease that the server has. Returns true if that is not the lease of the
+   * keys, but another with its id. Their own then counts as gone.
+   */
+  readonly isAnotherLease?: ((id: bigint, grantedSeconds: number) => Promise<boolean>) | undefined;
+  /**
    * Whether to only read the keys, and compare them here. No value is sent, so this does not find
    * out which values are too large. Default: false.
    */
@@ -216,7 +221,7 @@ class BulkWriter {
    * @param again whether to ask again about leases that existed before
    */
   async #askForLeases(batch: readonly ConditionalWrite[], again: boolean): Promise<boolean> {
-    const { lease, callOptions, supplyLease } = this.#options;
+    const { lease, callOptions, supplyLease, isAnotherLease } = this.#options;
     const keys = new Map(batch.map(({ key, content }) => [content?.lease ?? 0n, key]));
     const asked = [...keys].filter(([ID]) => {
       const exists = this.#leases.get(ID);
@@ -224,10 +229,14 @@ class BulkWriter {
     });
     const found = await Promise.all(
       asked.map(async ([ID, key]) => {
-        const { TTL } = await lease.timeToLive({ ID }, callOptions?.());
+        const { TTL, grantedTTL } = await lease.timeToLive({ ID }, callOptions?.());
+        let exists = TTL >= 0;
         // A lease that ends while the keys are written stays ended.
-        const exists =
-          TTL >= 0 || (!this.#leases.has(ID) && (await supplyLease?.(ID, key)) === true);
+        if (!this.#leases.has(ID)) {
+          exists = exists
+            ? (await isAnotherLease?.(ID, grantedTTL)) !== true
+            : (await supplyLease?.(ID, key)) === true;
+        }
         this.#leases.set(ID, exists);
         return exists;
       }),

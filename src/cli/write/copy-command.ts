@@ -117,7 +117,12 @@ export async function runCopy(
   });
   const { copied, deleted } = plan.done;
   const verb = `${isDryRun ? 'would be ' : ''}${deleted === undefined ? 'copied' : 'renamed'}`;
-  const lines = [`${keyCount(deleted ?? copied)} ${verb}`, grantedLine(report, 'granted')];
+  const unchanged = deleted === undefined ? report.count('unchanged') : 0;
+  const lines = [
+    `${keyCount(deleted ?? copied - unchanged)} ${verb}`,
+    grantedLine(report, 'granted'),
+    unchanged > 0 ? `already as wanted: ${keyCount(unchanged)}` : undefined,
+  ];
   await printReport(
     report,
     { lines, fields: { copied, deleted: deleted ?? 0, granted_leases: report.grantedLeases } },

@@ -62,12 +62,17 @@ export function runWrite(plan: WritePlan, run: WriteRun): Promise<WriteReport> {
     },
     onProgress: ({ done, isLast }) =>
       isLast ? progress.end() : progress.update(0, 0, keyCount(done)),
-    onFailure({ written, undo }) {
-      if (undo === undefined) return;
+    onFailure({ written, undo, hasLostAnswer }) {
       progress.end();
-      terminal.error(
-        `${keyCount(written)} written before; the command can be repeated. To undo that part: ${undo}\n`,
-      );
+      if (undo !== undefined) {
+        terminal.error(
+          `${keyCount(written)} written before; the command can be repeated. To undo that part: ${undo}\n`,
+        );
+      }
+      if (hasLostAnswer) {
+        const lacking = undo === undefined ? '' : ' too, and that line lacks it';
+        terminal.error(`The last transaction got no answer. It may have been applied${lacking}.\n`);
+      }
     },
   });
 }

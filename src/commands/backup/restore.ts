@@ -190,7 +190,9 @@ export default class BackupRestore extends RestoreCommand {
     } catch (error) {
       if (error instanceof DoubtfulChangesError) {
         const line = words.command.map(shellWord).join(' ');
-        throw doubtFailure(error, ({ first }) => `${line} --rev=${first - 1}`);
+        throw doubtFailure(error, ({ first }, more) =>
+          [line, `--rev=${first - 1}`, ...more].join(' '),
+        );
       }
       throw error instanceof RpcError
         ? await session.explained(callFailure(error))

@@ -10,7 +10,7 @@ import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { Packer } from '../../client/packer.js';
 import { compare, operation } from '../../client/transactions.js';
-import { isEtcdError } from '../../protocol/proto/errors.js';
+import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
 import type { TxnRequest, TxnResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { suitsDryRun } from '../../protocol/proto/read-requests.js';
@@ -184,6 +184,29 @@ function readingOnly({ kv, lease }: ApplyOptions['client']): ApplyOptions['clien
   };
 }
 
+/** With any other status, the server has refused a request. */
+const UNANSWERED: readonly number[] = [
+  GrpcCode.Canceled,
+  GrpcCode.Unknown,
+  GrpcCode.DeadlineExceeded,
+  GrpcCode.Internal,
+  GrpcCode.Unavailable,
+];
+
+/** Returns the client of a real run, which tells the report of a write whose outcome is unknown. */
+function notingLostAnswers(
+  { kv, lease }: ApplyOptions['client'],
+  report: WriteReport,
+): ApplyOptions['client'] {
+  const txn: typeof kv.txn = (request, options) =>
+    kv.txn(request, options).catch((error: unknown) => {
+      const isRefused = error instanceof RpcError && !UNANSWERED.includes(error.code);
+      if (!isRefused && !suitsDryRun(request)) report.hasLostAnswer = true;
+      throw error;
+    });
+  return { kv: { range: (request, options) => kv.range(request, options), txn }, lease };
+}
+
 type Progress = (done: number, total: number) => void;
 
 interface JudgedWrite extends PlannedWrite {
@@ -209,7 +232,11 @@ export class Writer {
 
   constructor(plan: WritePlan, options: ApplyOptions, progress: Progress, report: WriteReport) {
     this.#plan = plan;
-    this.#options = report.isDryRun ? { ...options, client: readingOnly(options.client) } : options;
+    const { client } = options;
+    this.#options = {
+      ...options,
+      client: report.isDryRun ? readingOnly(client) : notingLostAnswers(client, report),
+    };
     this.#progress = progress;
     this.report = report;
     this.#leases = new PlanLeases(plan.source, this.#options, report);
@@ -222,6 +249,11 @@ export class Writer {
   /** Whether the keys of a lease are written without it, because it is gone. */
   dropsLease(id: bigint): Promise<boolean> {
     return this.#leases.drops(id);
+  }
+
+  /** Whether this run has made a revision. */
+  hasWritten(revision: number): boolean {
+    return this.#undo.has(revision);
   }
 
   async run(): Promise<void> {
@@ -278,11 +310,12 @@ export class Writer {
       dropsLostLeases: this.policy.lostLeases === 'drop',
       callOptions: () => this.#callOptions(),
       supplyLease: (id, key) => this.#leases.grant(id, key),
+      isAnotherLease: (id, seconds) => this.#leases.isAnother(id, seconds),
     });
     for await (const outcomes of transactions) {
       if (!isDryRun) this.#noteWritten(outcomes, unchecked);
       await this.record(
-        isDryRun ? await this.#foreseen(outcomes) : outcomes.map(outcomeOf),
+        isDryRun ? await this.#foreseen(outcomes) : outcomes.map((each) => this.#outcomeOf(each)),
         reasons,
       );
       this.#progress(this.report.written, 0);
@@ -291,12 +324,26 @@ export class Writer {
     await this.#readBack(unchecked, reasons);
   }
 
+  #outcomeOf({ write, result, revision, exists }: WriteOutcome<JudgedWrite>): KeyOutcome {
+    const { key, content, sides, isMove, ifGone } = write;
+    if (result === 'unchanged' && ifGone) return ifGone;
+    if (result === 'no-lease' && content)
+      return { key, result, revision, reason: this.#leases.reasonFor(content.lease) };
+    if (result !== 'written') return { key, result, revision };
+    const putChange = exists ? 'replaced' : 'created';
+    const change = content ? putChange : 'deleted';
+    // Only a dry run finds out whether the key exists.
+    const preview = exists === undefined ? {} : ({ change, sides } as const);
+    const takenFrom = isMove ? undefined : detachedLease(write);
+    return { key, result, revision, takenFrom, ...preview };
+  }
+
   /** Returns the outcomes of a dry run, with the refusals that a real run would get. */
   async #foreseen(outcomes: readonly WriteOutcome<JudgedWrite>[]): Promise<KeyOutcome[]> {
     const foreseen: KeyOutcome[] = [];
     for (const each of outcomes) {
       const refusal = each.result === 'written' ? await this.#refusalOf(each.write) : undefined;
-      foreseen.push(refusal ?? outcomeOf(each));
+      foreseen.push(refusal ?? this.#outcomeOf(each));
     }
     return foreseen;
   }
@@ -503,14 +550,4 @@ async function sourceShortfalls(source: KeySource): Promise<Shortfall[]> {
 /** Returns the live lease from which a write would detach its key, if there is one. */
 function detachedLease({ holder, content }: JudgedWrite): bigint | undefined {
   return holder === content?.lease ? undefined : holder;
-}
-
-function outcomeOf({ write, result, revision, exists }: WriteOutcome<JudgedWrite>): KeyOutcome {
-  const { key, content, sides } = write;
-  if (result !== 'written') return { key, result, revision };
-  const putChange = exists ? 'replaced' : 'created';
-  const change = content ? putChange : 'deleted';
-  // Only a dry run finds out whether the key exists.
-  const preview = exists === undefined ? {} : ({ change, sides } as const);
-  return { key, result, revision, takenFrom: detachedLease(write), ...preview };
 }

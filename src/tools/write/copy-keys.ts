@@ -22,10 +22,9 @@ import { inBatches, isAsWanted, type StatePair, type Step, stepToState } from '.
 
 /** The progress of the comparison is reported after this many keys. */
 const REPORTED_KEYS = 500;
-const NOT_DELETED = 'was changed meanwhile, or its copy was, and is not deleted';
 const REMOVAL_REASONS = {
-  kept: NOT_DELETED,
-  newer: NOT_DELETED,
+  kept: 'has no equal copy, and is not deleted',
+  newer: 'was changed meanwhile, and is not deleted',
   'changed-again': 'was deleted, but another client has written it again',
 };
 
@@ -95,12 +94,20 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
   const remove = (writer: Writer, copier: Writer): Promise<void> => {
     const notCopied = new Set(copier.report.notWritten.map(({ key }) => keyText(key)));
     const removalOf = async (pair: StatePair): Promise<Step | undefined> => {
-      if (pair.before === undefined) return undefined;
       const key = Buffer.concat([from, pair.key]);
+      const gone = {
+        key,
+        result: 'kept',
+        reason: 'was deleted meanwhile, and its copy stays',
+      } as const;
+      if (pair.before === undefined)
+        return pair.after && copier.hasWritten(pair.after.modRevision) ? gone : undefined;
       const wouldBeCopied = isDryRun && !notCopied.has(keyText(Buffer.concat([to, pair.key])));
       if (!wouldBeCopied && !(await isAsWanted(pair, copier))) return { key, result: 'kept' };
       const notAfter = pair.before.modRevision;
-      return { key, content: undefined, notAfter, isChecked: true, isMove: true };
+      // The end of a lease takes the copy too.
+      const ifGone = pair.before.lease === 0n ? gone : undefined;
+      return { key, content: undefined, notAfter, isChecked: true, isMove: true, ifGone };
     };
     return writer.keys(inBatches(pairsNow(options)(), removalOf), REMOVAL_REASONS);
   };

@@ -9,6 +9,9 @@ import type { WriteReport } from './write-report.js';
 /** Maximum number of leases for which it is cached whether the cluster has them. */
 const MAX_KNOWN_LEASES = 100_000;
 
+/** etcd raises a short TTL to 1.5 election timeouts, and allows a timeout of up to 50 seconds. */
+const MAX_RAISED_SECONDS = 75;
+
 interface LeaseOptions extends Pick<WritePolicy, 'lostLeases'> {
   readonly client: { readonly lease: Pick<Client['lease'], 'timeToLive' | 'grant'> };
   readonly cluster?: KeySource | undefined;
@@ -21,6 +24,7 @@ export class PlanLeases {
   readonly #options: LeaseOptions;
   readonly #report: WriteReport;
   readonly #exists = new Map<bigint, boolean>();
+  readonly #taken = new Set<bigint>();
   #isOwnCluster: Promise<boolean> | undefined;
 
   constructor(source: KeySource | undefined, options: LeaseOptions, report: WriteReport) {
@@ -34,10 +38,31 @@ export class PlanLeases {
   async drops(ID: bigint): Promise<boolean> {
     const { lostLeases, client, callOptions } = this.#options;
     if (lostLeases !== 'drop') return false;
-    const exists =
-      this.#exists.get(ID) ?? (await client.lease.timeToLive({ ID }, callOptions?.())).TTL >= 0;
+    let exists = this.#exists.get(ID);
+    if (exists === undefined) {
+      const { TTL, grantedTTL } = await client.lease.timeToLive({ ID }, callOptions?.());
+      exists = TTL >= 0 && !(await this.isAnother(ID, grantedTTL));
+    }
     if (this.#exists.size < MAX_KNOWN_LEASES) this.#exists.set(ID, exists);
     return !exists;
+  }
+
+  /**
+   * Whether the cluster's lease of this id is not that of the source, as far as their TTLs show.
+   * Applications may choose ids, and keys would vanish with a lease that was never theirs.
+   */
+  async isAnother(ID: bigint, grantedSeconds: number): Promise<boolean> {
+    if (this.#source === this.#options.cluster) return false;
+    const own = await this.#source?.leaseSeconds(ID);
+    if (own === undefined) return false;
+    const isSame = own <= grantedSeconds && grantedSeconds <= Math.max(own, MAX_RAISED_SECONDS);
+    if (!isSame && this.#taken.size < MAX_KNOWN_LEASES) this.#taken.add(ID);
+    return !isSame;
+  }
+
+  /** Returns why a key of this lease is not written, unless it is that the lease has ended. */
+  reasonFor(ID: bigint): string | undefined {
+    return this.#taken.has(ID) ? 'had a lease whose id now belongs to another lease' : undefined;
   }
 
   /**

@@ -86,6 +86,10 @@ export class Undo {
     this.#scopeOf(key)?.revisions.add(revision);
   }
 
+  has(revision: number): boolean {
+    return this.#scopes.some(({ revisions }) => revisions.has(revision));
+  }
+
   /**
    * Returns the command, or undefined if nothing was written. The last writes are taken back first,
    * so that the undo of a rename restores the old key before it deletes the new one.

@@ -51,6 +51,8 @@ export interface PlannedWrite extends ConditionalWrite {
   readonly isChecked?: boolean | undefined;
   /** Whether the key is deleted because a copy has taken its place, also in its lease. */
   readonly isMove?: boolean | undefined;
+  /** For a deletion: the outcome if the key is gone already, where that is not as good. */
+  readonly ifGone?: KeyOutcome | undefined;
   /** The key as wanted and as it is now, from which a dry run can show the changed fields. */
   readonly sides?: Readonly<Record<'wanted' | 'current', KeyValue | undefined>> | undefined;
 }
@@ -96,6 +98,8 @@ export class WriteReport {
   readonly unchecked = new Set<string>();
   /** Whether the plan was not begun, because it had a shortfall that the user has to decide on. */
   isStopped = false;
+  /** Whether a write has failed in a way that leaves open whether it was applied. */
+  hasLostAnswer = false;
   /** The command line that takes the writes back. */
   undo: string | undefined;
   readonly #counts = new Map<KeyResult, number>();
@@ -167,7 +171,7 @@ export class WriteReport {
   }
 }
 
-/** Returns the shortfalls of a report that the user has not policy. */
+/** Returns the shortfalls of a report that the policy does not settle. */
 function writeShortfalls(
   report: WriteReport,
   policy: WritePolicy,

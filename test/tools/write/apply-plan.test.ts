@@ -141,7 +141,10 @@ it('uses a lease that was granted meanwhile, and grants none that the source lac
     { client, ...GRANT },
   );
   expect(unknown).toMatchObject({ grantedLeases: 0, notWritten: [{ result: 'no-lease' }] });
-  const leaseSeconds = async (ID: bigint) => (await client.lease.grant({ ID, TTL: 600 })) && 600;
+  // The rehearsal asks first, and the real run just before its own grant.
+  const leaseSeconds = vi
+    .fn(async (ID: bigint) => (await client.lease.grant({ ID, TTL: 600 })) && 600)
+    .mockResolvedValueOnce(600);
   await applyPlan({ ...LEASED, source: sourceWith(leaseSeconds) }, { client, ...GRANT });
   expect(await contents()).toEqual(['a/1=1@7']);
 });

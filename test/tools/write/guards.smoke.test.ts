@@ -228,7 +228,7 @@ describe('mv', () => {
     ['before', 'b/1', 'b/3=new', 'b/1=1 b/2=2 b/3=new', ''],
     ['after', 'b/1', 'b/1', 'a/1=1 a/2=2 b/2=2', 'b/1 deleted-again'],
     ['before', 'a/1', 'a/1=new', 'a/1=new b/1=1 b/2=2', 'a/1 newer'],
-    ['before', 'a/1', 'a/1', 'b/1=1 b/2=2', ''],
+    ['before', 'a/1', 'a/1', 'b/1=1 b/2=2', 'a/1 kept'],
     ['after', 'a/1', 'a/1=new', 'a/1=new b/1=1 b/2=2', 'a/1 changed-again'],
   ] as const)(
     'loses no value if %s its write of %s comes "%s"',

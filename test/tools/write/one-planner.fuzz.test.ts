@@ -119,7 +119,7 @@ async function check(seed: number, kind: Kind, way: number, pass: (millis: numbe
 
   let [result, text] = [await run(line), line];
   if (result.exitCode === 128 && result.stderr.includes('To finish')) {
-    text = lineFor('finish', result.stderr);
+    text = lineFor('finish', result.stderr).replace(' --dry-run', '');
     result = await run(text);
   }
   if (result.exitCode === 7) await run(`${text} --keep-existing`);

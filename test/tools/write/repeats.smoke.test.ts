@@ -110,7 +110,9 @@ describe('the last change', () => {
       success: [1, 2, 3].map((at) => operation.put({ key: `a/n${at}` })),
     });
     await site.client.kv.deleteRange({ key: 'a/n1', rangeEnd: 'a/n3' });
-    await refusal(site, line);
+    const finish = lineFor('finish', await refusal(site, line));
+    expect(await output(site.run(finish))).toContain('- "a/n3"');
+    expect(await site.contents()).toEqual([...ALL, 'a/n3=']);
   });
 
   it('is in doubt if it looks like ours, and what came before is compacted', async () => {
@@ -177,6 +179,18 @@ describe('a period', () => {
       expect(await site.contents()).toEqual(ALL);
     },
   );
+
+  it('is widened only by a dry run if any client can have made the write', async () => {
+    const site = await scene();
+    await site.change('a/n1=new', 'a/n2=new', 'a/n3=new');
+    await site.pass(10.5 * MINUTE);
+    await site.change('a/1=bad');
+    await site.client.kv.deleteRange({ key: 'a/n1', rangeEnd: 'a/n3' });
+    const refused = await refusal(site, line);
+    expect(await output(site.run(lineFor('finish', refused)))).toContain('- "a/n3"');
+    await output(site.run(lineFor('revert', refused)));
+    expect(await site.contents()).toEqual([...ALL, 'a/n1=new', 'a/n2=new', 'a/n3=new']);
+  });
 
   it('is finished without what was written just before it', async () => {
     const site = await scene();
@@ -271,6 +285,29 @@ describe('undelete of a prefix', () => {
     expect(await site.contents()).toEqual(ALL.with(1, 'a/2=new'));
   });
 
+  it('does not take the end of a lease for the whole loss after an interrupted run', async () => {
+    const site = await scene();
+    await site.change(...ALL.map((each) => `${each}@7`));
+    await site.client.kv.deleteRange(prefixRange('a/'));
+    await interrupted(site, 'undelete a/');
+    await site.client.lease.revoke(7n);
+    const line = 'undelete a/ --without-leases';
+    await output(site.run(lineFor('finish', await refusal(site, line))));
+    expect(await site.contents()).toEqual(ALL);
+  });
+
+  it('does not come back to the keys that a finished run has left to their lease', async () => {
+    const site = await scene();
+    await site.change('a/1=good@7', 'a/2=good@7', 'a/lock=1@8');
+    await site.client.kv.deleteRange(prefixRange('a/'));
+    await site.client.lease.revoke(8n);
+    await output(site.run('undelete a/ --skip-lost-leases'));
+    await site.pass(MINUTE);
+    await site.change('a/5');
+    await output(site.run('undelete a/'));
+    expect(await site.contents()).toEqual(['a/1=good@7', 'a/2=good@7', ...ALL.slice(2)]);
+  });
+
   it("does not turn to another client's deletion after an interrupted run", async () => {
     const site = await scene();
     await site.change(...KEYS.slice(0, 4));
@@ -316,6 +353,67 @@ it('mv with --keep-existing deletes only the originals that it has copied', asyn
   expect(await site.json('mv a/ b/ --keep-existing --dry-run')).toMatchObject({ deleted: 1 });
   expect(await site.json('mv a/ b/ --keep-existing')).toMatchObject({ exitCode: 0, deleted: 1 });
   expect(await site.contents('')).toEqual(['a/1=1', 'b/1=theirs', 'b/2=2']);
+});
+
+it.each([
+  ['copies', 'b/1'],
+  ['deletes', 'a/1'],
+])('mv names a key that a client deletes while it %s', async (_, written) => {
+  const site = await startSite();
+  await site.change('a/1=1', 'a/2=2');
+  interfere('before', written, () => site.change('a/2'));
+  const { exitCode, stderr } = await site.run('mv a/ b/');
+  expect([exitCode, stderr]).toEqual([7, expect.stringContaining('"a/2" was deleted meanwhile')]);
+  expect(await site.contents('')).toEqual(['b/1=1', 'b/2=2']);
+});
+
+it.each(['b/1', 'a/1'])(
+  'mv says nothing of leases that it keeps, or that end before it writes %s',
+  async (written) => {
+    const site = await startSite();
+    await site.change('a/1=1@7', 'a/2=2@8', 'b/3=theirs');
+    interfere('before', written, () => site.client.lease.revoke(8n));
+    const { exitCode, stderr } = await site.run('mv a/ b/');
+    expect([exitCode, stderr]).toEqual([0, expect.not.stringMatching(/live lease|was deleted/)]);
+    expect(await site.contents('')).toEqual(['b/1=1@7', 'b/3=theirs']);
+  },
+);
+
+it('a repeated cp counts only what it has written', async () => {
+  const site = await startSite();
+  await site.change('a/1=1', 'a/2=2', 'b/1=1');
+  expect(await output(site.run('cp a/ b/'))).toBe('1 key copied\nalready as wanted: 1 key\n');
+});
+
+it.each([
+  [3600, 3600, 0],
+  [3600, 60, 7],
+  [3600, 7200, 7],
+  // A cluster raises a short TTL to what its election timeout needs.
+  [60, 75, 0],
+])(
+  "a key with a lease of %i s takes the target's lease of the same id and %i s only if it is the same",
+  async (TTL, theirs, code) => {
+    const [source, target] = [await startSite(), await startSite()];
+    await source.client.lease.grant({ ID: 9n, TTL });
+    await target.client.lease.grant({ ID: 9n, TTL: theirs });
+    await source.change('a/k=1@9');
+    const snapshot = join(await tempDir(), 'db');
+    await output(source.run(`save ${snapshot}`));
+    const line = `undelete a/ --from=${snapshot}`;
+    const { exitCode, stderr } = await target.run(line);
+    expect([exitCode, stderr.includes('another lease')], stderr).toEqual([code, code === 7]);
+    for (const _ of ['first', 'repeated']) await output(target.run(`${line} --without-leases`));
+    expect(await target.contents()).toEqual([code === 0 ? 'a/k=1@9' : 'a/k=1']);
+  },
+);
+
+it('the undo after a lost reply is said to lack that write', async () => {
+  const site = await scene();
+  await site.client.kv.deleteRange(prefixRange('a/'));
+  const { stderr } = await cutOff(() => site.run('undelete a/'), 1, true);
+  expect(await site.contents()).toEqual(ALL.slice(0, 4));
+  expect(stderr).toMatch(/2 keys written before.*may have been applied too.*lacks it/s);
 });
 
 it('an import takes a key from a live lease only with --overwrite', async () => {

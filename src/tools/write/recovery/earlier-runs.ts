@@ -70,6 +70,18 @@ export function asTyped(purpose: string, run: RevisionRun): Reading {
   return { purpose: `${purpose}, if you have not run this before`, run };
 }
 
+/**
+ * The reading for a user who has run the command before.
+ * @param isGuess whether any client can have made that run's write, and its rest would delete or
+ *   replace keys that the command line does not mean
+ */
+export function asFinished(run: RevisionRun, isGuess = false): Reading {
+  const check = isGuess
+    ? ', if there was one, check this plan and repeat it without --dry-run'
+    : '';
+  return { purpose: `finish that run${check}`, run, isGuess };
+}
+
 /** A transaction that has restored some keys of the deletions in `run`, while others are missing. */
 interface BegunRun {
   readonly write: Commit;
@@ -77,7 +89,6 @@ interface BegunRun {
 }
 
 export function findBegunRun(commits: readonly Commit[], search: Search): BegunRun | undefined {
-  const isMissing = ({ after, before }: TrailChange): boolean => !after && !before?.lease;
   const isRestore = ({ before, after, earlier }: TrailChange): boolean =>
     !before && earlier !== undefined && restores(after, earlier.before);
   const restoring = commits
@@ -85,6 +96,10 @@ export function findBegunRun(commits: readonly Commit[], search: Search): BegunR
     .filter((commit) => isBulkPut(commit, search) && commit.changes.every(isRestore));
   for (const commit of restoring) {
     const first = Math.min(...commit.changes.map(({ earlier }) => earlier?.commit.first ?? 0));
+    // A leased key may be gone for good, but not if the run has restored others of its lease.
+    const leases = new Set(commit.changes.map(({ earlier }) => earlier?.before?.lease));
+    const isMissing = ({ after, before }: TrailChange): boolean =>
+      !after && (!before?.lease || leases.has(before.lease));
     const deletions = commits.filter(({ last }) => first <= last && last < commit.first);
     if (deletions.some((each) => stillInEffect(each).some(isMissing)))
       return { write: commit, run: { first, last: commit.first - 1 } };
@@ -101,5 +116,5 @@ export function begunRunError(
   chosen: readonly Reading[],
 ): DoubtfulChangesError {
   const message = `${textOf(write)} has restored a part of what was deleted, as an interrupted run of this command would, and the command no longer means those deletions`;
-  return new DoubtfulChangesError(message, [...chosen, { purpose: 'finish that run', run }]);
+  return new DoubtfulChangesError(message, [...chosen, asFinished(run)]);
 }

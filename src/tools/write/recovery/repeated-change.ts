@@ -2,6 +2,7 @@ import { EMPTY_BYTES, type KeyText, keyBytes } from '../../../base/bytes.js';
 import { glanceAt, partsIn } from '../../sources/abilities.js';
 import type { RevisionRun } from '../touched-keys.js';
 import {
+  asFinished,
   asTyped,
   couldBeOurs,
   DoubtfulChangesError,
@@ -71,7 +72,7 @@ export async function unlessRepeated(search: Search, last: RevisionRun): Promise
       (each) => isBulkPut(each, search) && undoneBy(each, search) === undone,
     );
     if (isBegun && rest.length > 0 && rest.every(({ after }) => after === undefined)) return undone;
-    throw repeatError(newest, undone, all);
+    throw repeatError(newest, undone, all, search);
   }
   if (isPastUnknown) {
     const message = `${textOf(newest)} may be from an earlier run of this command, and the history before it is compacted`;
@@ -82,17 +83,24 @@ export async function unlessRepeated(search: Search, last: RevisionRun): Promise
     // A finished run that has only deleted looks like any temporary key, and is not thought of.
     const isTelling = hasPuts(commit) && (age < RECENT_FOR_ONE_KEY || isBulkPut(commit, search));
     if (earlier && (isTelling || stillInEffect(earlier).length > 0))
-      throw repeatError(commit, earlier, all);
+      throw repeatError(commit, earlier, all, search);
   }
   return last;
 }
 
-function repeatError(commit: Commit, undone: Commit, all: Reading): DoubtfulChangesError {
-  const isFinished = stillInEffect(undone).length === 0;
+function repeatError(
+  commit: Commit,
+  undone: Commit,
+  all: Reading,
+  search: Search,
+): DoubtfulChangesError {
+  const rest = stillInEffect(undone);
+  const isFinished = rest.length === 0;
   const what = `${isFinished ? '' : 'a part of '}${textOf(undone)}`;
   const since = commit.last < all.run.first ? ', and keys have changed since' : '';
   const message = `${textOf(commit)} has taken back ${what}, as an earlier run of this command would${since}`;
-  const finish = isFinished ? [] : [{ purpose: 'finish that run', run: undone }];
+  const isGuess = !isBulkPut(commit, search) && rest.some(({ after }) => after !== undefined);
+  const finish = isFinished ? [] : [asFinished(undone, isGuess)];
   return new DoubtfulChangesError(message, [all, ...finish]);
 }
 

@@ -7,6 +7,7 @@ import { narrowed } from '../../sources/time/chronology.js';
 import type { Moment } from '../../sources/time/moment.js';
 import type { RevisionRun } from '../touched-keys.js';
 import {
+  asFinished,
   asTyped,
   begunRunError,
   couldBeOurs,
@@ -68,10 +69,16 @@ export async function requireSamePeriod(search: Search, period: Period): Promise
       const left = returns.firstInEffect(possible);
       if (start === first && left === first) continue;
       const starts = { certain: Math.min(start, certain), possible: left };
-      throw refusal(begun, 'the period has moved on since', all, starts);
+      throw refusal(begun, 'the period has moved on since', all, starts, search);
     }
     if (begun && takesNewChanges)
-      throw refusal(begun, 'keys have changed since', all, { certain: first, possible: first });
+      throw refusal(
+        begun,
+        'keys have changed since',
+        all,
+        { certain: first, possible: first },
+        search,
+      );
     const isUnknown = longer?.isCut && commit.changes.every(({ earlier }) => !earlier);
     if (isUnknown && !onlyDeletions && isBulkPut(commit, search)) {
       const message = `${textOf(commit)} may be from an earlier run of this command, and the history before the period is compacted`;
@@ -83,10 +90,18 @@ export async function requireSamePeriod(search: Search, period: Period): Promise
 /** The first revision that the period of a run must have had, and the first that it may have had. */
 type Starts = Readonly<Record<'certain' | 'possible', number>>;
 
-function refusal(begun: Commit, why: string, all: Reading, starts: Starts): DoubtfulChangesError {
+function refusal(
+  begun: Commit,
+  why: string,
+  all: Reading,
+  starts: Starts,
+  search: Search,
+): DoubtfulChangesError {
   const message = `${textOf(begun)} has restored earlier values, as a run of this command would, and ${why}`;
   const last = begun.first - 1;
-  const finish = { purpose: 'finish that run', run: { first: starts.certain, last } };
+  const isGuess =
+    starts.certain < all.run.first && !search.onlyDeletions && !isBulkPut(begun, search);
+  const finish = asFinished({ first: starts.certain, last }, isGuess);
   const purpose = 'see what else it may have meant';
   const more = { purpose, run: { first: starts.possible, last }, isGuess: true };
   const isWider = starts.possible < starts.certain;
