@@ -119,7 +119,7 @@ export async function runCopy(
   const verb = `${isDryRun ? 'would be ' : ''}${deleted === undefined ? 'copied' : 'renamed'}`;
   const unchanged = deleted === undefined ? report.count('unchanged') : 0;
   const lines = [
-    `${keyCount(deleted ?? copied - unchanged)} ${verb}`,
+    `${keyCount(deleted ?? report.written)} ${verb}`,
     grantedLine(report, 'granted'),
     unchanged > 0 ? `already as wanted: ${keyCount(unchanged)}` : undefined,
   ];

@@ -383,6 +383,11 @@ it('a repeated cp counts only what it has written', async () => {
   const site = await startSite();
   await site.change('a/1=1', 'a/2=2', 'b/1=1');
   expect(await output(site.run('cp a/ b/'))).toBe('1 key copied\nalready as wanted: 1 key\n');
+  await site.change('b/2=theirs');
+  expect(await site.run('cp a/ b/')).toMatchObject({
+    exitCode: 7,
+    stdout: '0 keys copied\nalready as wanted: 1 key\n',
+  });
 });
 
 it.each([
