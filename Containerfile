@@ -2,7 +2,7 @@
 # See docs/installing.md.
 
 # Has Node.js and npm. Its Node.js goes into the image.
-ARG BUILDER=docker.io/library/node:24-bookworm-slim
+ARG BUILDER=docker.io/library/node:26-bookworm-slim
 # Has the C and C++ libraries of the builder's release, and /tmp.
 ARG BASE=gcr.io/distroless/cc-debian12
 
@@ -14,9 +14,11 @@ COPY . .
 # The commit that the program names; .git is not copied.
 ARG ETCDKIT_COMMIT
 RUN node scripts/archive.js --image /image
+# Node.js needs this library, which the base may lack.
+RUN install -D -t /image/usr/lib /usr/lib/*-linux-gnu/libatomic.so.1
 
 FROM ${BASE}
-COPY --from=build /image/usr/local/ /usr/local/
+COPY --from=build /image/usr/ /usr/
 # As in etcd's image the user is root, because kubeadm's keys belong to root. Any other user works.
 COPY --from=build --chown=65532:0 /image/state/ /var/
 COPY --from=build --chown=65532:0 /image/state/ /var/lib/

@@ -79,7 +79,7 @@ export default defineConfig(({ mode }) => ({
     // longer than most tests. A test must restore what it changes in the process.
     isolate: false,
     // Keep the compiled modules for the next run.
-    experimental: { fsModuleCache: true },
+    fsModuleCache: true,
     setupFiles: [
       'test/support/compare-bytes.ts',
       'test/support/fixed-seed.ts',

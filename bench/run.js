@@ -1,5 +1,5 @@
 /**
- * `npm run bench`: bundles the TypeScript in this folder, which Node.js 20 can't run directly, and
+ * `npm run bench`: bundles the TypeScript in this folder, whose imports Node.js cannot resolve, and
  * starts it. It measures the built bin/etcd.js and a real etcd. For profiling, our server is
  * bundled separately without minification.
  */
@@ -22,7 +22,7 @@ await build({
   splitting: true,
   format: 'esm',
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   packages: 'external',
 });
 const { main } = await import(`${outdir}/main.mjs`);

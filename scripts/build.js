@@ -159,7 +159,7 @@ async function bundle({ define = {}, ...inputOptions }, outputOptions = {}) {
     external: EXTERNAL,
     // The package's main file is UMD, whose calls of `require` a bundler cannot follow.
     resolve: { alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' } },
-    transform: { target: 'node20', define: { ...CONSTANTS, ...define } },
+    transform: { target: 'node26', define: { ...CONSTANTS, ...define } },
     // A module may be loaded late by one part of the program, and at once by another.
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
     write: false,

@@ -24,7 +24,7 @@ for (const name of Object.keys(peerDependencies)) {
     outfile: join(folder, 'index.js'),
     bundle: true,
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     // The files that Node.js would load, not those for bundlers.
     conditions: [],
     supported: { 'dynamic-import': false },

@@ -21,7 +21,7 @@ process.chdir(root);
 
 const COMMONJS = {
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   format: 'cjs',
   sourcemap: true,
   sourcesContent: false,

@@ -19,7 +19,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       # This also builds the program, which shows what is bundled.
       - run: npm ci
       - run: npm run audit

@@ -14,20 +14,16 @@ concurrency:
 
 jobs:
   test:
-    name: npm test on Node ${{ matrix.node }}
+    name: npm test
     runs-on: ubuntu-latest
     timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24, 26]
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
       - uses: actions/setup-go@v6
         with:
           go-version-file: test/support/etcd-releases/3.7/go.mod
@@ -56,7 +52,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - run: npm ci
       - run: npm pack --ignore-scripts
       - uses: actions/upload-artifact@v4
@@ -65,7 +61,7 @@ jobs:
           path: etcdkit-*.tgz
 
   tour:
-    name: Tour on ${{ matrix.system }}, Node ${{ matrix.node }}
+    name: Tour on ${{ matrix.system }}
     needs: package
     runs-on: ${{ matrix.system }}
     timeout-minutes: 15
@@ -73,7 +69,6 @@ jobs:
       fail-fast: false
       matrix:
         system: [ubuntu-latest, macos-latest, windows-latest]
-        node: [20, 26]
     defaults:
       run:
         shell: bash
@@ -83,7 +78,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
       - uses: actions/download-artifact@v5
         with:
           name: package

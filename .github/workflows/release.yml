@@ -29,7 +29,7 @@ jobs:
       # The archive and the image get this Node.js.
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           check-latest: true
       - uses: mamba-org/setup-micromamba@v2
         with:
@@ -37,7 +37,7 @@ jobs:
       - name: Install Buildah, and update the packages that go into the image
         run: |
           sudo apt-get update -q
-          sudo apt-get install -y -q buildah ca-certificates libc6 libgcc-s1 libstdc++6
+          sudo apt-get install -y -q buildah ca-certificates libatomic1 libc6 libgcc-s1 libstdc++6
       - run: npm ci
       - run: sudo env "PATH=$PATH" npm run release -- --tested --tag "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4

@@ -35,7 +35,7 @@ export async function findFigures(parts: BenchParts): Promise<Figure[]> {
 
 async function fill(endpoint: string, keys: number): Promise<void> {
   using client = new Client({ endpoints: endpoint });
-  for (let at = 0; at < keys; ) {
+  for (let at = 0; at < keys;) {
     const put = () => {
       const directory = String(Math.floor((at * DIRECTORIES) / keys)).padStart(3, '0');
       const key = `/app/dir${directory}/key${at++}`;

@@ -109,7 +109,7 @@ function nameOf(random: Random): string {
 function textMaker(random: Random): Recipe['text'] {
   const words = Array.from({ length: WORDS }, (_, at) => nameOf(random) + (at % 8 ? ' ' : '\n'));
   const all = Buffer.alloc(TEXT_BYTES);
-  for (let at = 0; at < TEXT_BYTES; ) at += all.write(words[random.integer(WORDS)] as string, at);
+  for (let at = 0; at < TEXT_BYTES;) at += all.write(words[random.integer(WORDS)] as string, at);
   return (bytes) => {
     const start = random.integer(TEXT_BYTES - bytes);
     return all.subarray(start, start + bytes);

@@ -47,7 +47,7 @@ export async function serverLogFigures(parts: BenchParts): Promise<Figure[]> {
 /** Writes twenty slow reads for each second, each with another key and another client. */
 async function writeServerLog(path: string, bytes: number): Promise<void> {
   await using file = await open(path, 'w');
-  for (let written = 0, next = 0; written < bytes; ) {
+  for (let written = 0, next = 0; written < bytes;) {
     const text = Array.from({ length: REQUESTS_PER_WRITE }, () => linesOfRead(next++)).join('');
     await file.appendFile(text);
     written += text.length;

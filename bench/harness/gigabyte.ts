@@ -62,7 +62,7 @@ async function fill(
 ): Promise<void> {
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
   try {
-    for (let index = 0; index < keys; ) {
+    for (let index = 0; index < keys;) {
       const success = Array.from({ length: VALUES_PER_CALL }, () => {
         const put = PutRequest.create(entryOf(index++));
         return { request: { $case: 'requestPut' as const, value: put } };

@@ -129,7 +129,7 @@ export class SimulatedCluster {
       // Writing a large file at once gives what merging gives, and compresses each change only once.
       // The changes that do not fill a large file are left in small ones, as at the end of a day.
       let largeRevisions = 0;
-      for (let bytes = 0; bytes <= manifest.file.bytes && this.revision < chainEnd; ) {
+      for (let bytes = 0; bytes <= manifest.file.bytes && this.revision < chainEnd;) {
         const open = new OpenSegment(end, this.millisOf(this.revision));
         const isLarge = chainEnd - this.revision > largeRevisions;
         const due = open.untilMillis + SMALL_FILE_MILLIS;

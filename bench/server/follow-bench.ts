@@ -35,7 +35,7 @@ async function measure(parts: BenchParts, kind: ServerKind): Promise<Figure[]> {
   await source.start();
   const endpoint = `127.0.0.1:${source.port}`;
   using client = new Client({ endpoints: endpoint });
-  for (let key = 0; key < options.manyKeys; ) {
+  for (let key = 0; key < options.manyKeys;) {
     const put = () => operation.put({ key: benchKey(key++), value: VALUE });
     await client.kv.txn({ success: Array.from({ length: KEYS_PER_CALL }, put) });
   }

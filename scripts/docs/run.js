@@ -1,4 +1,4 @@
-/** Bundles the TypeScript in this folder, which Node.js 20 can't run directly, and starts it. */
+/** Bundles the TypeScript in this folder, whose imports Node.js cannot resolve, and starts it. */
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
@@ -10,7 +10,7 @@ await build({
   bundle: true,
   format: 'esm',
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   packages: 'external',
 });
 process.chdir(root);

@@ -27,7 +27,7 @@ export function argumentText(bytes: Uint8Array): string {
   const buffer = Buffer.from(bytes);
   if (isUtf8(buffer)) return buffer.toString();
   let out = '';
-  for (let at = 0; at < buffer.length; ) {
+  for (let at = 0; at < buffer.length;) {
     const length = runeLength(buffer, at);
     out +=
       length === 0

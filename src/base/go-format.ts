@@ -166,7 +166,7 @@ export function quoteGo(content: Uint8Array | string): string {
   // No byte becomes more than four.
   const out = Buffer.allocUnsafe(4 * bytes.length);
   let end = 0;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const byte = bytes[at] as number;
     const length = byte < 0x80 ? 1 : runeLength(bytes, at);
     if (length > 1) {

@@ -7,14 +7,12 @@ export function addTo<Key, Value>(map: Map<Key, Value[]>, key: Key, value: Value
   else list.push(value);
 }
 
-/** Groups items by a key, and keeps their order. Node 20 does not have `Map.groupBy`. */
+/** `Map.groupBy`, with a type which says that no group is empty. */
 export function groupedBy<Key, Item>(
   items: Iterable<Item>,
   keyOf: (item: Item) => Key,
 ): Map<Key, [Item, ...Item[]]> {
-  const groups = new Map<Key, [Item, ...Item[]]>();
-  for (const item of items) addTo(groups, keyOf(item), item);
-  return groups;
+  return Map.groupBy(items, keyOf) as Map<Key, [Item, ...Item[]]>;
 }
 
 export function increment(counts: Map<string, number>, name: string): void {

@@ -1,14 +1,6 @@
 /** A format that wraps a file: an encryption, a compression or an archive. */
 export type Packing =
-  | 'age'
-  | 'armored age'
-  | 'gzip'
-  | 'zip'
-  | 'zstd'
-  | 'xz'
-  | 'bzip2'
-  | 'lz4'
-  | 'tar';
+  'age' | 'armored age' | 'gzip' | 'zip' | 'zstd' | 'xz' | 'bzip2' | 'lz4' | 'tar';
 
 /** Number of bytes at the start of a file that {@link packingOf} needs. */
 export const PACKING_HEAD_BYTES = 512;

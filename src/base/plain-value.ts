@@ -1,12 +1,6 @@
 /** A value that JSON can express. Integers beyond 2^53 are bigints. */
 export type PlainValue =
-  | null
-  | boolean
-  | number
-  | bigint
-  | string
-  | readonly PlainValue[]
-  | PlainObject;
+  null | boolean | number | bigint | string | readonly PlainValue[] | PlainObject;
 
 export interface PlainObject {
   readonly [name: string]: PlainValue;

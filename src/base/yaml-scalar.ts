@@ -93,7 +93,7 @@ function folded(
   let column = place.column + quotes;
   let start = 0;
   let result = '';
-  for (let at = content.indexOf(' ', 1); at > 0 && at < content.length - 1; ) {
+  for (let at = content.indexOf(' ', 1); at > 0 && at < content.length - 1;) {
     const hasNext = content[at + 1] === ' ';
     const isLong = column + at - start > LINE_WIDTH;
     if (isLong && content[at - 1] !== ' ' && !(hasNext && keepsSpaces)) {

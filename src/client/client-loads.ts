@@ -41,7 +41,7 @@ export async function readClientList(
         throw isUnknown ? new NoClientListError({ cause }) : cause;
       });
   const { more, ...list } = await pageAfter(0);
-  for (let hasMore = more; hasMore; ) {
+  for (let hasMore = more; hasMore;) {
     const page = await pageAfter(list.clients.at(-1)?.id ?? 0);
     list.clients.push(...page.clients);
     hasMore = page.more && page.clients.length > 0;

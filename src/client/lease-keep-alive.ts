@@ -32,7 +32,7 @@ export async function keepAliveOnce(
 ): Promise<LeaseKeepAliveResponse> {
   const context = new CallContext(caller.clock, options);
   try {
-    for (let refusals = 0; ; ) {
+    for (let refusals = 0; ;) {
       const outcome = await renewOnce(caller, id, options);
       if ('response' in outcome) {
         if (outcome.response.TTL <= 0) throw etcdError('LeaseNotFound');

@@ -5,7 +5,6 @@ import type { Clock } from '../base/platform/time/clock.js';
 import type { RpcTransport } from '../protocol/grpc/transport.js';
 import type { ServerConfig } from './config/server-config.js';
 import type { ConnectionRoom } from './http/connection-room.js';
-import { CAN_REUSE_PORT } from './http/listener.js';
 import {
   type AdmitConnection,
   type InterceptConnection,
@@ -61,7 +60,7 @@ export class ServerPorts {
   constructor(options: ServerPortsOptions) {
     this.#options = options;
     const { config, clock, logger, room, peerHandler, interceptClient: intercept } = options;
-    const reusesPort = config.socketReusePort && CAN_REUSE_PORT;
+    const reusesPort = config.socketReusePort;
     const shared = { clock, logger, room, reusesPort, admit: options.admit };
     const rpc: RpcTransport = {
       accept: (socket) => this.acceptRpc(socket),
@@ -94,10 +93,8 @@ export class ServerPorts {
   /** @throws ListenError, or an Error with etcd's message if a TLS listener has no certificate */
   async bind(tls: ServerTls): Promise<BoundAddresses> {
     const { config, logger } = this.#options;
-    if (config.socketReusePort && CAN_REUSE_PORT) {
+    if (config.socketReusePort) {
       logger.info('configuring socket options', { 'reuse-address': true, 'reuse-port': true });
-    } else if (config.socketReusePort) {
-      logger.warn('--socket-reuse-port has no effect: it needs Node.js 22.12, 23.1 or later');
     }
     const bind = (group: Omit<ListenerGroup, 'logger' | 'settings'>): Promise<string[]> => {
       const settings = group.kind === 'peer' ? config.peerTls : config.clientTls;

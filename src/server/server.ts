@@ -73,7 +73,7 @@ export interface StartServerOptions {
   readonly config: ServerConfig;
   readonly logger: Logger;
   readonly platform?: ServerPlatform;
-  /** Runtime version that the metrics report, for example `node20.20.2`. */
+  /** Runtime version that the metrics report, for example `node26.15.1`. */
   readonly runtimeVersion: string;
   /** Writes the audit log for `--audit-log=-`. If absent, `--audit-log=-` is an error. */
   readonly stdout?: (text: string) => void;

@@ -19,7 +19,7 @@ export function readAtOnce(
 /** Yields the bytes of a file up to `end`, or up to the end of the file if that comes first. */
 export async function* fileChunks(file: FileHandle, end: number): AsyncGenerator<Buffer> {
   let next = file.read(0, Math.min(CHUNK_BYTES, end));
-  for (let at = 0; at < end; ) {
+  for (let at = 0; at < end;) {
     const chunk = await next;
     if (chunk.length === 0) return;
     at += chunk.length;

@@ -6,7 +6,6 @@ import { parseUrlList } from '../protocol/net/urls.js';
 import { parseServerConfig } from '../server/config/parse-server-config.js';
 import type { ServerConfig } from '../server/config/server-config.js';
 import { type FlagName, Settings } from '../server/config/settings.js';
-import { CAN_REUSE_PORT } from '../server/http/listener.js';
 import type { ConsoleLogger } from './console-logger.js';
 
 /** The largest cluster size that etcd recommends. */
@@ -257,9 +256,6 @@ export class TestSettings {
     }
     if (!listenPeerUrls.some(isSecure)) {
       this.#reportUnused(this.#given(/^peer-/), 'members are served without TLS');
-    }
-    if (!CAN_REUSE_PORT) {
-      this.#reportUnused(this.#given(/^socket-reuse-port$/), 'this Node.js cannot share a port');
     }
     if (this.#request.logger !== undefined && !this.isSet('log-outputs')) {
       this.#reportUnused(this.#given(/^log-format$/), 'the logger formats the lines');

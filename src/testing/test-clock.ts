@@ -94,7 +94,7 @@ export class TestClock implements Clock {
   }
 
   async #pass(millis: number, signal: AbortSignal): Promise<void> {
-    for (let rest = millis; rest > 0 && !signal.aborted; ) {
+    for (let rest = millis; rest > 0 && !signal.aborted;) {
       const step = Math.min(rest, Math.max(STEP_MILLIS, this.#isIdle() ? this.#untilNext() : 0));
       rest -= step;
       this.#aheadMillis += step;

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Document, parseDocument } from 'yaml';
 import { parseYaml } from '../../src/base/bounded-yaml.js';
@@ -51,7 +51,7 @@ it('keeps one error of many', () => {
   expect(parseYaml(`[${','.repeat(1000)}]`, {}).errors).toHaveLength(1);
 });
 
-it('agrees with the library within the limits', () => {
+it('agrees with the library within the limits', async () => {
   const piece = fc.constantFrom(
     ...['a: 1\n', 'b:\n', '  c: [1, 2]\n', '- x\n', '---\n', '...\n', '# c\n', ']', '"', '\t'],
     ...['d: &d {e: 1}\n', 'f: *d\n', '<<: *d\n', 'g: |\n  text\n'],
@@ -62,7 +62,7 @@ it('agrees with the library within the limits', () => {
     const [text, options] = [pieces.join(''), { merge: true }];
     expect(shown(parseYaml(text, options))).toBe(shown(parseDocument(text, options)));
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });
 
 it("is the only source file that uses the library's parser", () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { crc32c, crc32cRange } from '../../src/base/crc32c.js';
 
@@ -23,8 +23,8 @@ describe('crc32c', () => {
     expect(crc32c(Buffer.from('08001000', 'hex'), metadata)).toBe(0x18206d80);
   });
 
-  it('matches a bit-by-bit implementation for any split of the data', () => {
-    fc.assert(
+  it('matches a bit-by-bit implementation for any split of the data', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.nat(), (bytes, at) => {
         const split = at % (bytes.length + 1);
         const whole = bitwise(bytes);

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeText, decodeTextStream, toUtf8, utf8Stream } from '../../src/base/decode-text.js';
 
@@ -58,7 +58,7 @@ describe('a text file', () => {
     );
     const sizes = fc.integer({ min: 1, max: 99 });
     await fc.assert(
-      fc.asyncProperty(lines, lines, forms, sizes, async (before, after, form, size) => {
+      fc.property(lines, lines, forms, sizes, async (before, after, form, size) => {
         const bytes = form(['first', ...before].join('\n'), after.join('\n'));
         const message = `line ${before.length + 1}: invalid UTF-`;
         expect(() => decodeText(bytes)).toThrow(message);

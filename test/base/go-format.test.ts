@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   formatGoDuration,
@@ -106,8 +106,8 @@ describe('parseGoDuration', () => {
 });
 
 describe('durations', () => {
-  it('survive a round trip through formatting and parsing', () => {
-    fc.assert(
+  it('survive a round trip through formatting and parsing', async () => {
+    await fc.assert(
       fc.property(fc.maxSafeInteger(), (nanoseconds) => {
         expect(parseGoDuration(formatGoDuration(nanoseconds))).toBe(nanoseconds);
       }),

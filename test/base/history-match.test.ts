@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   agreement,
@@ -68,9 +68,9 @@ function judged({ old, present }: { old: State[]; present: State[] }, view: type
   return judgeHistory(revision, evidence);
 }
 
-it('no answer is wrong, and less evidence only leads to unknown', () => {
+it('no answer is wrong, and less evidence only leads to unknown', async () => {
   const seen = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(stories, views, (story, view) => {
       const [whole, partial] = [judged(story, ALL), judged(story, view)];
       const truth = story.branch === story.old.length ? 'same' : 'different';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { readJson } from '../../src/base/json-value.js';
 import { parseJson } from '../../src/base/plain-value.js';
@@ -7,8 +7,8 @@ import { parseJson } from '../../src/base/plain-value.js';
 const LARGE = 18446744073709551615n;
 const SEEDED = { seed: 1, numRuns: 2000 };
 
-it('reads what JSON.parse reads, and keeps the digits of large integers', () => {
-  fc.assert(
+it('reads what JSON.parse reads, and keeps the digits of large integers', async () => {
+  await fc.assert(
     fc.property(fc.json({ maxDepth: 3 }), fc.bigInt({ min: 2n ** 53n }), (json, large) => {
       const { value, fault } = readJson(`[${json}, ${large}, -${large}, ${large}.5]`) ?? {};
       const rounded = JSON.stringify(value, (_, each) =>
@@ -22,10 +22,10 @@ it('reads what JSON.parse reads, and keeps the digits of large integers', () => 
   );
 });
 
-it('reports a fault in exactly the texts that JSON.parse refuses', () => {
+it('reports a fault in exactly the texts that JSON.parse refuses', async () => {
   const text = `{"a": [${LARGE}, -1.5e3, true, null], "b\\n": {"c": "d\\u00fc"}, "e": []}`;
   const pieces = fc.constantFrom('', ...'{}[],:"\\ \n\t\v\0\u00a0\ufeff01-+.eux', '/**/', '//');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(text.length), fc.nat(2), pieces, (at, removed, piece) => {
       const changed = text.slice(0, at) + piece + text.slice(at + removed);
       const json = readJson(changed);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { coverage, sharedPrefixLength } from '../../src/base/key-coverage.js';
 import { type KeyRange, KeyRangeSet } from '../../src/base/key-range-set.js';
@@ -33,8 +33,8 @@ describe('coverage', () => {
     expect(coverage(granted, range('f', '\0'))).toEqual({ isCovered: false, ranges: [granted[2]] });
   });
 
-  it('gives the same answer as KeyRangeSet, and the returned ranges are sufficient', () => {
-    fc.assert(
+  it('gives the same answer as KeyRangeSet, and the returned ranges are sufficient', async () => {
+    await fc.assert(
       fc.property(fc.array(anyRange, { maxLength: 6 }), anyRange, (granted, wanted) => {
         const covers = (ranges: readonly KeyRange[]): boolean =>
           new KeyRangeSet(ranges).covers(wanted.key, wanted.rangeEnd);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KeyRangeSet } from '../../src/base/key-range-set.js';
 import { scaled } from '../support/scale.js';
@@ -59,7 +59,7 @@ describe('KeyRangeSet', () => {
     expect(keys.covers('d', 'b')).toBe(false);
   });
 
-  it(`agrees with a check of every single key (${RUNS} sets)`, () => {
+  it(`agrees with a check of every single key (${RUNS} sets)`, async () => {
     // Use all keys of one to three letters from a three-letter alphabet. These are few enough to
     // check each key.
     const letters = ['\0', 'a', 'b'];
@@ -76,7 +76,7 @@ describe('KeyRangeSet', () => {
       rangeEnd === ''
         ? candidate === key
         : key <= candidate && (rangeEnd === OPEN || candidate < rangeEnd);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(range, { maxLength: 8 }), range, (ranges, asked) => {
         const isEmpty =
           asked.rangeEnd !== '' && asked.rangeEnd !== OPEN && asked.rangeEnd <= asked.key;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { MessageCounter } from '../../bench/load/message-counter.js';
 import { frameMessage } from '../../src/protocol/grpc/framing/message-prefix.js';
@@ -15,7 +15,7 @@ const event = Event.create({
 });
 const header = ResponseHeader.create({ clusterId: 2n ** 64n - 1n, revision: 300, raftTerm: 2 });
 
-test('counts confirmations and events, however the stream is split into chunks', () => {
+test('counts confirmations and events, however the stream is split into chunks', async () => {
   const response = fc.oneof(
     fc.constant({ header, watchId: 3n, created: true }),
     fc.nat(5).map((count) => ({
@@ -24,7 +24,7 @@ test('counts confirmations and events, however the stream is split into chunks',
       events: Array.from({ length: count }, () => event),
     })),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(response),
       fc.array(fc.integer({ min: 1, max: 500 })),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { bulkWrite, type ConditionalWrite, type WriteResult } from '../../src/client/bulk-write.js';
 import { etcdError } from '../../src/protocol/proto/errors.js';
@@ -40,7 +40,7 @@ async function outcomesOf(
 
 it('writes the keys that differ, except keys that were changed after the given revision', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       anyHistory,
       fc.uniqueArray(anyWrite, { selector: ({ key }) => key.toString('latin1') }),
       fc.boolean(),

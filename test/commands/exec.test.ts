@@ -81,7 +81,7 @@ describe('etcdkit exec', () => {
       onTestFinished(() => void child.stdin?.end());
       if (child.stdout !== null) await once(child.stdout, 'data');
       child.kill(name);
-      expect(await once(child, 'exit')).toEqual([9, null]);
+      expect(await once(child.nodeChildProcess, 'exit')).toEqual([9, null]);
     },
   );
 

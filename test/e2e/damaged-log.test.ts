@@ -34,7 +34,7 @@ const bytes = (text: string): Buffer => Buffer.from(text);
 async function framesOf(path: string): Promise<Frame[]> {
   const content = await readFile(path);
   const frames: Frame[] = [];
-  for (let start = 0; start + LENGTH_FIELD_BYTES <= content.length; ) {
+  for (let start = 0; start + LENGTH_FIELD_BYTES <= content.length;) {
     if (isEndMark(content, start)) break;
     const end =
       start + LENGTH_FIELD_BYTES + recordBytesAt(content, start) + padBytesAt(content, start);

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DecodeError } from '../../src/protocol/proto/decode-error.js';
 import { type ChangedConfig, ConfChanger } from '../../src/raft/confchange/changer.js';
@@ -71,7 +71,7 @@ const arbitraryChange: fc.Arbitrary<ConfChangeSingle> = fc.record({
 });
 
 describe('a changed configuration', () => {
-  it('is the same after it was restored from its ConfState', () => {
+  it('is the same after it was restored from its ConfState', async () => {
     const steps = fc.array(
       fc.record({
         kind: fc.constantFrom('simple', 'enter', 'leave'),
@@ -80,7 +80,7 @@ describe('a changed configuration', () => {
       }),
       { maxLength: 15 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (sequence) => {
         const tracker = new ProgressTracker(10, Number.POSITIVE_INFINITY);
         for (const { kind, autoLeave, changes } of sequence) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../src/base/logger.js';
 import { Entry as WireEntry } from '../../src/protocol/proto/gen/raftpb/raft.js';
@@ -148,13 +148,13 @@ describe('the log', () => {
     expect(() => log.appliedTo(6, 0)).toThrow(RaftInvariantError);
   });
 
-  it('behaves like an array of terms under random appends', () => {
+  it('behaves like an array of terms under random appends', async () => {
     const append = fc.record({
       previous: fc.nat(12),
       terms: fc.array(fc.integer({ min: 1, max: 3 }), { maxLength: 4 }),
       stable: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(append, { maxLength: 20 }), (appends) => {
         const log = makeLog([], []);
         let model: number[] = [];
@@ -179,8 +179,8 @@ describe('the log', () => {
 });
 
 describe('entry sizes', () => {
-  it('are computed as if zero-valued fields were encoded, too', () => {
-    fc.assert(
+  it('are computed as if zero-valued fields were encoded, too', async () => {
+    await fc.assert(
       fc.property(fc.maxSafeNat(), fc.maxSafeNat(), fc.nat(300), (term, index, length) => {
         const made = entry(index, term, length);
         const encoded = WireEntry.encode({

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JointConfig } from '../../src/raft/quorum/joint.js';
 import { MajorityConfig, VoteResult } from '../../src/raft/quorum/majority.js';
@@ -92,12 +92,12 @@ describe('joint quorums, compared with a brute-force implementation', () => {
   const asConfig = (members: readonly number[]): MajorityConfig =>
     new MajorityConfig(members.map(BigInt));
 
-  it('commit the largest index that a majority of each half has', () => {
+  it('commit the largest index that a majority of each half has', async () => {
     const indexes = fc.dictionary(
       fc.integer({ min: 1, max: 7 }).map(String),
       fc.integer({ min: 0, max: 20 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(ids, ids, indexes, (incoming, outgoing, acked) => {
         const held = (id: number): number => acked[String(id)] ?? 0;
         let best = Number.POSITIVE_INFINITY;
@@ -115,9 +115,9 @@ describe('joint quorums, compared with a brute-force implementation', () => {
     );
   });
 
-  it('decide an election exactly when no missing vote could change the result', () => {
+  it('decide an election exactly when no missing vote could change the result', async () => {
     const votes = fc.dictionary(fc.integer({ min: 1, max: 7 }).map(String), fc.boolean());
-    fc.assert(
+    await fc.assert(
       fc.property(ids, ids, votes, (incoming, outgoing, cast) => {
         const wins = (vote: (id: number) => boolean): boolean =>
           majority(incoming, vote) && majority(outgoing, vote);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RaftInvariantError } from '../../src/raft/errors.js';
 import { Inflights } from '../../src/raft/tracker/inflights.js';
@@ -30,7 +30,7 @@ describe('inflights', () => {
     expect([inflights.count, inflights.full]).toEqual([0, false]);
   });
 
-  it('behave like a queue', () => {
+  it('behave like a queue', async () => {
     const operations = fc.array(
       fc.oneof(
         fc.record({ add: fc.nat(50) }),
@@ -39,7 +39,7 @@ describe('inflights', () => {
       ),
       { maxLength: 100 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(operations, fc.integer({ min: 1, max: 20 }), (sequence, capacity) => {
         const inflights = new Inflights(capacity, 200);
         let model: { index: number; bytes: number }[] = [];

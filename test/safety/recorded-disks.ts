@@ -51,7 +51,7 @@ export class RecordedDisks implements MemberDisks {
   }
 
   async untilIdle(): Promise<void> {
-    for (let seen = -1; seen !== this.#steps; ) {
+    for (let seen = -1; seen !== this.#steps;) {
       seen = this.#steps;
       for (let turns = 2 * SLOW_TURNS; turns > 0; turns--) await nextTurn();
     }

@@ -86,7 +86,7 @@ async function openService() {
     },
     /** Reads until the service has nothing more to send. */
     async read(): Promise<void> {
-      for (let idle = 0; idle < 2; ) {
+      for (let idle = 0; idle < 2;) {
         clock.advance(0);
         const result = await Promise.race([next, nextTurn()]);
         idle = result === undefined ? idle + 1 : 0;

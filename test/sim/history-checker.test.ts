@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Random } from '../../src/base/platform/random/random.js';
 import { KeyspaceModel, type ModelChange } from '../support/keyspace-model.js';
@@ -321,8 +321,8 @@ function spoil(random: Random, { records }: Server): void {
 describe('the checker of random histories', () => {
   const accepts = (server: History): boolean => ruleOf(server) === undefined;
 
-  it('accepts operations that were executed in order', () => {
-    fc.assert(
+  it('accepts operations that were executed in order', async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.boolean(), (seed, mayLose) => {
         expect(ruleOf(randomHistory(seededRandom(seed), mayLose))).toBeUndefined();
       }),
@@ -330,9 +330,9 @@ describe('the checker of random histories', () => {
     );
   });
 
-  it('agrees with a checker that tries all orders', () => {
+  it('agrees with a checker that tries all orders', async () => {
     const verdicts = { accepted: 0, refused: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer(), (seed) => {
         const random = seededRandom(seed);
         const server = randomHistory(random, false);
@@ -347,8 +347,8 @@ describe('the checker of random histories', () => {
     expect(verdicts.accepted).toBeGreaterThan(100);
   });
 
-  it('rejects every history that has no valid order, even if some operations were not answered', () => {
-    fc.assert(
+  it('rejects every history that has no valid order, even if some operations were not answered', async () => {
+    await fc.assert(
       fc.property(fc.integer(), (seed) => {
         const random = seededRandom(seed);
         const server = randomHistory(random, true);

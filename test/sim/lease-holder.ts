@@ -38,7 +38,7 @@ export class LeaseHolder {
     const lease = await this.#acquire(until);
     if (lease === undefined) return;
     let checked = chronicle.entries.length;
-    for (let missed = 0; missed < MOST_MISSED && scheduler.now < until; ) {
+    for (let missed = 0; missed < MOST_MISSED && scheduler.now < until;) {
       const healthy = members().filter(({ isServing, disk }) => isServing && !disk.isHung);
       for (const member of healthy) {
         void sendOperation(network, member, { kind: 'keepAlive', lease }, RENEWAL_MILLIS);

@@ -19,12 +19,7 @@ const FAULTS = [
   'member-change',
 ] as const;
 export type Fault =
-  | (typeof FAULTS)[number]
-  | 'damage'
-  | 'hung-disk'
-  | 'log-damage'
-  | 'rollback'
-  | 'shared-pause';
+  (typeof FAULTS)[number] | 'damage' | 'hung-disk' | 'log-damage' | 'rollback' | 'shared-pause';
 
 /** Each of the rare faults occurs in one of this many runs. */
 const DAMAGE_SEEDS = 6;

@@ -12,7 +12,7 @@ export const LOOPBACK_ONLY = `--require=${join(import.meta.dirname, 'loopback-on
 export const AZURE_ACCOUNT = 'etcdkit';
 export const AZURE_KEY = btoa('the key of the account');
 
-export const hasGcsServer = hasGoServer('gcs-server', 26);
+export const hasGcsServer = hasGoServer('gcs-server');
 
 /** Starts a server like Google Cloud Storage, with the bucket `backups`. It checks no credentials. */
 export async function startGcsServer(): Promise<ServerProcess> {

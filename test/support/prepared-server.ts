@@ -13,10 +13,10 @@ function pathOf(name: ServerName): string {
   return fileURLToPath(new URL(`../../node_modules/.cache/${name}`, import.meta.url));
 }
 
-/** Whether a server exists, or can be built with Go 1.`minor`. */
-export function hasGoServer(name: ServerName, minor: number): boolean {
+/** Whether a server exists, or can be built with Go 1.27. */
+export function hasGoServer(name: ServerName): boolean {
   if (isCi || existsSync(pathOf(name))) return true;
-  return Number(/ go1\.(\d+)/.exec(String(spawnSync('go', ['version']).stdout))?.[1]) >= minor;
+  return Number(/ go1\.(\d+)/.exec(String(spawnSync('go', ['version']).stdout))?.[1]) >= 27;
 }
 
 /** Returns the path of a server. `.ci/run` prepares it; without that, this does. */

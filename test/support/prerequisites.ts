@@ -85,8 +85,8 @@ function missingServers(): string[] {
     notes.push('tests with another user of the machine: they need root on Linux');
   if (!hasEarlierCommit()) notes.push(`the rolling upgrade: this clone lacks ${EARLIER_COMMIT}`);
   if (!hasChromium) notes.push('tests of the page in a browser: there is no chromium');
-  if (!hasS3Server) notes.push('tests with an S3 server: there is no Go 1.24 or later');
-  if (!hasGcsServer) notes.push('tests with fake-gcs-server: there is no Go 1.26 or later');
+  if (!hasS3Server) notes.push('tests with an S3 server: there is no Go 1.27 or later');
+  if (!hasGcsServer) notes.push('tests with fake-gcs-server: there is no Go 1.27 or later');
   return notes;
 }
 

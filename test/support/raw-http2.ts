@@ -151,7 +151,7 @@ export class RawPeer {
     const frames: RawFrame[] = [];
     const bytes = Buffer.concat(this.#received);
     this.#received = [bytes];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const end = at + FRAME_HEADER_BYTES + bytes.readUIntBE(at, 3);
       if (end > bytes.length) throw new Error('half a frame was written');
       frames.push({

@@ -7,7 +7,7 @@ export const S3_READ_KEYS = { AWS_ACCESS_KEY_ID: 'reader', AWS_SECRET_ACCESS_KEY
 /** The name of the bucket on the server. */
 export const S3_BUCKET = 'backups';
 
-export const hasS3Server = hasGoServer('s3-server', 24);
+export const hasS3Server = hasGoServer('s3-server');
 
 export interface S3Server {
   readonly port: number;

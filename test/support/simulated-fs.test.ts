@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FileHandle } from '../../src/base/platform/files/fs.js';
 import { seededRandom } from './seeded-random.js';
@@ -19,7 +19,7 @@ async function bytesOf(fs: SimulatedFs, path: string): Promise<Buffer> {
 describe('SimulatedFs power loss', () => {
   it('keeps everything that was synced', async () => {
     await fc.assert(
-      fc.asyncProperty(modes, fc.integer(), fc.nat(5000), async (mode, seed, length) => {
+      fc.property(modes, fc.integer(), fc.nat(5000), async (mode, seed, length) => {
         const fs = new SimulatedFs();
         const file = await openFile(fs, '/f');
         await fs.syncDirectory('/');

@@ -95,7 +95,7 @@ async function freePorts(count) {
 function unpackEtcdDirectory() {
   const path = new URL('../fixtures/v3.5.30.data-dir.tar.gz', import.meta.url);
   const tar = gunzipSync(fs.readFileSync(path));
-  for (let at = 0; tar[at] > 0; ) {
+  for (let at = 0; tar[at] > 0;) {
     const name = tar.toString('latin1', at, tar.indexOf(0, at));
     const size = Number.parseInt(tar.toString('latin1', at + 124, at + 136), 8);
     at += 512;

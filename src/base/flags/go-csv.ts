@@ -33,7 +33,7 @@ function bareField(line: string, start: number): Field {
 
 function quotedField(line: string, start: number): Field {
   let value = '';
-  for (let at = start + 1; ; ) {
+  for (let at = start + 1; ;) {
     const quote = line.indexOf('"', at);
     if (quote < 0) throw syntaxError(line, line.length, 'extraneous or missing " in quoted-field');
     value += line.slice(at, quote);

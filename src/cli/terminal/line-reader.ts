@@ -26,7 +26,7 @@ export class LineReader {
    */
   async readLine(): Promise<string | undefined> {
     const parts: Buffer[] = [];
-    for (let length = 0; ; ) {
+    for (let length = 0; ;) {
       const end = this.#buffered.indexOf(NEWLINE);
       parts.push(end < 0 ? this.#buffered : this.#buffered.subarray(0, end));
       length += end < 0 ? this.#buffered.length : end;
@@ -49,7 +49,7 @@ export class LineReader {
   async readRest(): Promise<Buffer> {
     const parts: Buffer[] = [];
     this.#buffered = Buffer.alloc(0);
-    for (let length = 0; ; ) {
+    for (let length = 0; ;) {
       const next = await this.#chunks.next();
       if (next.done === true) return Buffer.concat(parts);
       const part = toBuffer(next.value);

@@ -131,7 +131,7 @@ function completeWrites(stream: typeof process.stdout): void {
   if (stream.fd === undefined || !isRegularFile(stream.fd)) return;
   stream._write = (chunk: Buffer, _encoding, done) => {
     try {
-      for (let at = 0; at < chunk.length; ) at += writeSync(stream.fd, chunk, at);
+      for (let at = 0; at < chunk.length;) at += writeSync(stream.fd, chunk, at);
     } catch (error) {
       return done(error as Error);
     }

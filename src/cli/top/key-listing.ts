@@ -74,7 +74,7 @@ export class KeyListing {
 
   /** Reads the entries from position `start` to `end` if they are not in memory. */
   async load(start: number, end: number): Promise<void> {
-    for (let position = start; position < end; ) {
+    for (let position = start; position < end;) {
       const [block, offset] = this.#find(position);
       if (block !== undefined) {
         this.#keep(block, block.entries ?? (await this.#readAll(block.from, block.to)));

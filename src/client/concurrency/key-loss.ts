@@ -38,7 +38,7 @@ export async function isLostBefore(
   held: HeldKey,
   seenRevision: number,
 ): Promise<boolean> {
-  for (let seen: number | undefined = seenRevision; seen !== undefined; ) {
+  for (let seen: number | undefined = seenRevision; seen !== undefined;) {
     try {
       const updates = client.watch.watch({ key: held.key, startRevision: seen + 1 }, { signal });
       for await (const { events } of updates) {

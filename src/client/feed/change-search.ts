@@ -44,7 +44,7 @@ export async function searchChange(search: ChangeSearch): Promise<SearchResult> 
   const cost = COUNT_COST + count;
   const isCostly = (revision - after) * cost > MAX_SEARCH_COST;
   let step = Math.max(1, Math.min(USUAL_LIMITS.operations, Math.floor(MAX_CALL_COST / cost)));
-  for (let next = after; next < revision; ) {
+  for (let next = after; next < revision;) {
     const success = Array.from({ length: Math.min(step, revision - next) }, (_, index) =>
       operation.range({ ...range, revision: next + index, countOnly: true }),
     );

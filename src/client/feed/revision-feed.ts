@@ -272,7 +272,7 @@ export class RevisionFeed {
 
   async #collect(): Promise<void> {
     try {
-      for (let watcher: Watcher | undefined; watcher !== this.#watcher; ) {
+      for (let watcher: Watcher | undefined; watcher !== this.#watcher;) {
         watcher = this.#watcher;
         for await (const update of watcher) {
           if (this.#isEnded) return;

@@ -2,10 +2,6 @@ import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { inMicrotask } from '../../base/microtask.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { nodeTls } from '../../protocol/tls/node-tls.js';
-import {
-  recordHandshake,
-  UNCOMPRESSED_CERTIFICATES,
-} from '../../protocol/tls/presented-certificates.js';
 import { ciphersForGoKeys } from '../../protocol/tls/tls-ciphers.js';
 import type { Endpoint } from '../endpoint.js';
 import type { ClientTlsOptions } from './connection-options.js';
@@ -57,12 +53,11 @@ export function dial(
   if (!endpoint.secure) return tunnel ?? connectTcp({ ...address, noDelay: true });
   const host = target.kind === 'tcp' ? target.host : 'localhost';
   const { ca, cert, key } = pemOf(tls);
-  const socket = nodeTls().connect({
+  return nodeTls().connect({
     ...(tunnel === undefined ? address : { socket: tunnel }),
     ALPNProtocols: [...protocols],
     minVersion: 'TLSv1.2',
     ciphers: ciphersForGoKeys(undefined),
-    secureOptions: UNCOMPRESSED_CERTIFICATES,
     // verify-server.ts checks the certificate.
     rejectUnauthorized: false,
     // TLS does not allow an IP address in the server name extension.
@@ -72,9 +67,6 @@ export function dial(
     cert,
     key,
   });
-  // Until it is connected, the socket may be replaced by one for the next address of the host.
-  whenConnected(tunnel ?? socket, () => recordHandshake(socket, 'server'));
-  return socket;
 }
 
 /** Calls `listener` once, asynchronously, even if the socket is already connected. */

@@ -36,7 +36,7 @@ export default class BboltPage extends BboltCommand<typeof FLAGS> {
     }
     await this.withFile(path, async (file) => {
       const last = flags.all ? file.pageCount : ids.length;
-      for (let at = 0; at < last; ) {
+      for (let at = 0; at < last;) {
         if (at > 0) await this.write(SEPARATOR);
         const pages = await this.#print(
           file,

@@ -112,7 +112,7 @@ function* clear(parts: FollowParts, { copy, belowRevision }: ClearRows): Steps<b
   // A restart since the beginning of the copy has indexed the rows that were left.
   store.reset();
   const end = belowRevision === 0 ? undefined : encodeMainRevision(belowRevision);
-  for (let start: Buffer | undefined = EMPTY_BYTES; start !== undefined; ) {
+  for (let start: Buffer | undefined = EMPTY_BYTES; start !== undefined;) {
     const rows: Row[] = [...backend.range('key', start, end, ROWS_PER_STEP)];
     for (const [key] of rows) backend.delete('key', key);
     start = rows.at(-1)?.[0];

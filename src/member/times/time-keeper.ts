@@ -136,7 +136,7 @@ export class TimeKeeper implements BackgroundJob {
    * @throws Error if it does not answer
    */
   async #ask(peerUrls: readonly string[], afterRevision: number): Promise<boolean> {
-    for (let after = afterRevision; ; ) {
+    for (let after = afterRevision; ;) {
       const page = await this.#member.calls.revisionTimes?.(peerUrls, after, PEER_TIMEOUT_MILLIS);
       if (page === undefined || this.#isStopped) return false;
       const spans = [...decodeSpans(page)];

@@ -98,7 +98,7 @@ export class GrpcJsTransport implements RpcTransport {
     const http2Server = http2ServerOf(server);
     http2Server.on('session', (session) => this.#watchSession(session));
     const serveCall = takeStreamListener(http2Server);
-    http2Server.on('stream', (stream, headers, flags, rawHeaders: readonly string[] = []) => {
+    http2Server.on('stream', (stream: ServerHttp2Stream, headers, flags, rawHeaders) => {
       if (this.#http !== undefined && isSecure(stream.session) && !isCall(headers)) {
         serveHttp(this.#http, stream, headers, rawHeaders);
         return;

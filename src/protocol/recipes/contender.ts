@@ -84,7 +84,7 @@ export async function waitForTurn(
   { prefix, key, createRevision, seenRevision }: Contender,
   options: RecipeOptions,
 ): Promise<RangeResponse | undefined> {
-  for (let seen = seenRevision; ; ) {
+  for (let seen = seenRevision; ;) {
     const { header, kvs } = await store.range(
       {
         key: prefix,

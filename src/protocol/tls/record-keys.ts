@@ -3,7 +3,6 @@
 import type { TLSSocket } from 'node:tls';
 import { nodeCrypto } from '../../base/platform/node-crypto.js';
 
-export const RECORD_HEADER_BYTES = 5;
 /** The type of every encrypted record. The real type is the last byte before the padding. */
 export const APPLICATION_DATA_RECORD = 23;
 export const TAG_BYTES = 16;

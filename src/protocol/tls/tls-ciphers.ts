@@ -3,7 +3,7 @@ import { nodeTls } from './node-tls.js';
 
 /**
  * Adjusts a list of cipher suites so that OpenSSL accepts RSA keys of 1024 bits or more, as Go
- * does. Since Node.js 24 the default minimum is 2048 bits, even for our own certificate. A list
+ * does. The default minimum of Node.js is 2048 bits, even for our own certificate. A list
  * without TLS 1.2 suites is returned unchanged.
  *
  * @param ciphers OpenSSL cipher suite names; undefined: the Node.js default

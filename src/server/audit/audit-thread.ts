@@ -66,7 +66,7 @@ export class AuditThread implements AuditSink {
     const { program, settings } = this.#options;
     const worker = new Worker(program, { workerData: settings, name: 'audit-log' });
     worker.on('message', (message: AuditThreadMessage) => this.#receive(message));
-    worker.on('error', (error) => this.#lost(worker, error));
+    worker.on('error', (error: Error) => this.#lost(worker, error));
     worker.on('exit', () => this.#lost(worker, new Error('the thread of the audit log ended')));
     this.#worker = worker;
     try {

@@ -59,7 +59,7 @@ export type ParsedServerConfig =
 export interface BuildInfo {
   /** The commit of the build. */
   readonly gitSha: string;
-  /** For example `node20.20.2`. */
+  /** For example `node26.15.1`. */
   readonly runtime: string;
   /** For example `linux/x64`. */
   readonly platform: string;

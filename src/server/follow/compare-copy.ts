@@ -24,7 +24,7 @@ export async function compareCopy(parts: FollowParts, signal: AbortSignal): Prom
   try {
     let keys = 0;
     for (const { key, rangeEnd } of parts.keys.copied) {
-      for (let start: KeyText | undefined = key; start !== undefined; ) {
+      for (let start: KeyText | undefined = key; start !== undefined;) {
         const { rows, next } = readPage(reader, { key: start, rangeEnd });
         // The page ends where ours does, because etcd visits all keys of a range to count them.
         const page = { key: keyBytes(start), rangeEnd: keyBytes(next ?? rangeEnd) };

@@ -102,7 +102,7 @@ async function clearRows(
   copy: bigint,
   signal: AbortSignal,
 ): Promise<void> {
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     signal.throwIfAborted();
     const last = [...member.backend.range('key', EMPTY_BYTES, undefined, CLEARED_ROWS)][
       CLEARED_ROWS - 1

@@ -48,7 +48,7 @@ export class SourceChanges {
   async take(bytes: number): Promise<Revision[]> {
     const source = this.#source;
     const wait = { millis: LOOK_MILLIS, clock: source.caller.clock };
-    for (let owedMillis = 0; Math.min(owedMillis, this.#feed.quietMillis) < STALL_MILLIS; ) {
+    for (let owedMillis = 0; Math.min(owedMillis, this.#feed.quietMillis) < STALL_MILLIS;) {
       const revisions = await this.#feed.take(wait, bytes).catch((error: Error) => {
         if (error instanceof RpcError) throw source.explain(error);
         throw unavailable(`the source refuses a watch of all keys: ${error.message}`);

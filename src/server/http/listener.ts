@@ -6,12 +6,6 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { removeIfPresent } from '../../base/platform/files/whole-file.js';
 import { joinHostPort, type MemberUrl, splitHostPort } from '../../protocol/net/address.js';
 
-/**
- * Whether this Node.js version can share a listening port with other processes. Releases 22.12 and
- * later support this, except 23.0.
- */
-export const CAN_REUSE_PORT: boolean = supportsReusePort(process.versions.node);
-
 /** How long a connection must be idle before the system sends the first TCP keep-alive probe. */
 const TCP_KEEP_ALIVE_MILLIS = 30_000;
 
@@ -33,7 +27,7 @@ export class ListenError extends Error {
 export interface ListenOptions {
   /** Maximum number of connections; further ones are closed at once. Undefined: no limit. */
   readonly maxConnections?: number | undefined;
-  /** Whether other processes may listen on the same port; needs {@link CAN_REUSE_PORT}. */
+  /** Whether other processes may listen on the same port. */
   readonly reusesPort?: boolean | undefined;
   /** Whether nothing is read from a new connection until its `read` is called. */
   readonly startsPaused?: boolean | undefined;
@@ -62,8 +56,7 @@ async function listenTcp(url: MemberUrl, options: ListenOptions): Promise<Listen
   const address = await resolve(host);
   const wildcard = address === '0.0.0.0' || address === '::';
   const server = createServer(options);
-  // The type definitions for Node.js 20 lack `reusePort`.
-  const target = { port: Number(port), ...(options.reusesPort === true && { reusePort: true }) };
+  const target = { port: Number(port), reusePort: options.reusesPort };
   try {
     // Like Go, listen on both IPv4 and IPv6 if the host is an IPv4 or IPv6 wildcard address.
     await bind(server, { host: wildcard ? '::' : address, ...target });
@@ -163,9 +156,4 @@ function listenError(network: 'tcp' | 'unix', address: string, error: unknown): 
 
 function lacksIpv6(error: unknown): boolean {
   return isErrno(error, 'EAFNOSUPPORT', 'EADDRNOTAVAIL');
-}
-
-function supportsReusePort(version: string): boolean {
-  const [major = 0, minor = 0] = version.split('.').map(Number);
-  return major > 23 || (major === 23 && minor >= 1) || (major === 22 && minor >= 12);
 }

@@ -8,7 +8,7 @@ const APPLY_SECONDS = exponentialBounds(0.0001, 20);
 export interface ServerMetricsOptions {
   /** For example `3.7.1`. */
   readonly serverVersion: string;
-  /** Version of the runtime, for example `node20.20.2`. */
+  /** Version of the runtime, for example `node26.15.1`. */
   readonly runtimeVersion: string;
   readonly features: Readonly<Record<FeatureName, boolean>>;
 }

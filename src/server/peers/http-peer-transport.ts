@@ -15,8 +15,6 @@ import { Peer, Remote } from './peer.js';
 import { createContext, type HttpPeerTransportOptions, type PeerContext } from './peer-context.js';
 import { RaftEndpoints } from './raft-endpoints.js';
 
-export type { HttpPeerTransportOptions } from './peer-context.js';
-
 /**
  * Maximum number of remotes: peers that are not in the local member list. Messages to further
  * remotes are dropped.

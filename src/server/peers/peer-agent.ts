@@ -8,10 +8,6 @@ import { isSecure, type MemberUrl, splitHostPort } from '../../protocol/net/addr
 import { parseMemberUrl } from '../../protocol/net/urls.js';
 import { putInGoWords } from '../../protocol/tls/go-tls-errors.js';
 import {
-  recordHandshake,
-  UNCOMPRESSED_CERTIFICATES,
-} from '../../protocol/tls/presented-certificates.js';
-import {
   CertificateSource,
   type ReadFile,
   readNamed,
@@ -183,9 +179,7 @@ export class PeerAgents {
       key: pair?.key.reveal(),
       ca: trusted?.pem ?? [],
       ciphers: ciphersForGoKeys(this.#ciphers),
-      secureOptions: UNCOMPRESSED_CERTIFICATES,
     });
-    recordHandshake(socket, 'server');
     const alert = new RefusalAlert(socket, raw, 'client');
     socket.on('error', putInGoWords);
     await this.#settled(socket, 'secureConnect');

@@ -11,7 +11,7 @@ export interface ProxyHost {
   readonly stdout: (text: string) => void;
   readonly stderr: (text: string) => void;
   readonly stderrIsTerminal: boolean;
-  /** For example `node20.20.2`. */
+  /** For example `node26.15.1`. */
   readonly runtimeVersion: string;
   /**
    * Notifies the service manager when the proxy is ready; absent if there is no service manager.

@@ -58,7 +58,7 @@ export class SendTurns {
   };
 
   #run(): void {
-    for (let isOver = this.#budget.spend(0); !isOver; ) {
+    for (let isOver = this.#budget.spend(0); !isOver;) {
       const sender = this.#waiting.shift();
       if (sender === undefined) break;
       sender.isScheduled = false;

@@ -133,7 +133,7 @@ export class LeafCursor {
   /** Returns the number of the rows whose keys are below `key`. Moves the cursor. */
   rowsBelow(key: Uint8Array): number {
     let low = 0;
-    for (let high = this.rows; low < high; ) {
+    for (let high = this.rows; low < high;) {
       const middle = (low + high) >> 1;
       this.moveTo(middle);
       if (this.compareKey(key) < 0) low = middle + 1;

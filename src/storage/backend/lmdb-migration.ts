@@ -117,7 +117,7 @@ export class Migration {
     try {
       await queue.pause();
       if (this.#failure !== undefined) throw this.#failure;
-      for (let due = this.#debt + CHUNK_BYTES; due > 0 && this.#bucket < BUCKETS.length; ) {
+      for (let due = this.#debt + CHUNK_BYTES; due > 0 && this.#bucket < BUCKETS.length;) {
         due -= await this.#copyChunk(copy);
       }
       this.#debt = 0;

@@ -84,7 +84,7 @@ export class LmdbRowPages {
   *visit(bucket: Bucket, visit: RowVisitor, lengthsOnly: boolean): Generator<void, void> {
     const seen = new Digest();
     for (const leaf of this.#trees.leaves(this.#trees.table(bucket), undefined, !lengthsOnly)) {
-      for (let row = 0; row < leaf.rows; ) {
+      for (let row = 0; row < leaf.rows;) {
         row = lengthsOnly
           ? this.#showLengths(leaf, visit)
           : this.#show(bucket, leaf, row, visit, seen);
@@ -112,7 +112,7 @@ export class LmdbRowPages {
     };
     let hasBegun = false;
     for (const leaf of this.#trees.leaves(this.#trees.table(bucket), start)) {
-      for (let row = hasBegun ? 0 : leaf.rowsBelow(start); row < leaf.rows; ) {
+      for (let row = hasBegun ? 0 : leaf.rowsBelow(start); row < leaf.rows;) {
         hasBegun = true;
         row = this.#show(bucket, leaf, row, visit, seen);
         if (isSpent) return `${keyText(leaf.key())}\0`;

@@ -176,7 +176,7 @@ function firstChild(
 /** Returns the child that would contain `key`. */
 function childWith(children: readonly LmdbBranchNode[], key: Uint8Array): number {
   let low = 1;
-  for (let high = children.length; low < high; ) {
+  for (let high = children.length; low < high;) {
     const middle = (low + high) >> 1;
     const bound = (children[middle] as LmdbBranchNode).key;
     if (compareBytes(bound, 0, bound.length, key, 0, key.length) <= 0) low = middle + 1;

@@ -216,7 +216,7 @@ export class BboltFile {
     const pages = this.#pages.forScan();
     const cursor = new LeafCursor(pages, root.page, { ...options, blocks: true });
     try {
-      for (let bytes = 0; ; ) {
+      for (let bytes = 0; ;) {
         const next = cursor.next();
         const leaf = next instanceof Promise ? await next : next;
         if (leaf === undefined) return;

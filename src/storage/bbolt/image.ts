@@ -285,7 +285,7 @@ export class PageEncoder implements ImageSink<PackedLeaf> {
     }
     const pages = bytes > SCRATCH_BYTES ? Buffer.allocUnsafeSlow(bytes) : this.#scratch;
     encode(pages, 0);
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       const copied = pages.copy(this.#block, this.#used, at, bytes);
       at += copied;
       this.#advance(copied);

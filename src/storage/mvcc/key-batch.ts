@@ -125,7 +125,7 @@ export class KeyBatch {
     if (at - this.#startOf(position) !== end - start) return false;
     const bytes = this.#bytes;
     // Compare backwards, because neighbouring keys usually differ in their last bytes.
-    for (let otherAt = end; otherAt > start; ) if (bytes[--at] !== other[--otherAt]) return false;
+    for (let otherAt = end; otherAt > start;) if (bytes[--at] !== other[--otherAt]) return false;
     return true;
   }
 

@@ -42,7 +42,7 @@ export function* findChanges(
   if (liveKeys === undefined || liveKeys > limit) return undefined;
   const changes: KeyChange[] = [];
   let items = 0;
-  for (let next: KeyText | undefined = start; next !== undefined; ) {
+  for (let next: KeyText | undefined = start; next !== undefined;) {
     const stepEnd = items + STEP_ITEMS;
     next = index.visitRange(next, end, (key, record) => {
       visitChanges(record, from, (main, sub, isDelete) => {
@@ -94,7 +94,7 @@ function readPage(
 /** Returns the position of the first change at or after `revision`. */
 function positionOf(changes: readonly KeyChange[], revision: Revision): number {
   let low = 0;
-  for (let high = changes.length; low < high; ) {
+  for (let high = changes.length; low < high;) {
     const middle = (low + high) >>> 1;
     if (compareRevisions(changes[middle] as KeyChange, revision) < 0) low = middle + 1;
     else high = middle;

@@ -145,7 +145,7 @@ export class RowScan {
 
   /** Reads the entries from `from` to `to`. Returns the position of the first unread entry. */
   #readLeaf(leaf: TreeLeaf<KeyRecord>, from: number, to: number): number {
-    for (let entry = from; entry < to; ) {
+    for (let entry = from; entry < to;) {
       if (this.#isFull()) return entry;
       const position = this.#cachedAt(leaf, entry);
       if (position === 0) {

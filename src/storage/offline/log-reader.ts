@@ -161,7 +161,7 @@ export class LogReader {
       const window = new SegmentWindow(handle, await handle.size(), chunkBytes);
       let { offset, crc } = run;
       let reported = offset;
-      for (let index = run.firstIndex; index <= last; ) {
+      for (let index = run.firstIndex; index <= last;) {
         const frame: Frame = window.peek(offset) ?? (await window.read(offset));
         if (frame.kind !== 'record') throw changed(file.name, offset);
         // The checksum of each record continues that of the record before. The outline has the

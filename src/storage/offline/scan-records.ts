@@ -236,7 +236,7 @@ class SegmentScan {
   async run(onProgress: (offset: number) => void): Promise<SegmentFacts> {
     const window = this.#window;
     let reported = 0;
-    for (let offset: number | undefined = 0; offset !== undefined; ) {
+    for (let offset: number | undefined = 0; offset !== undefined;) {
       const frame: Frame = window.peek(offset) ?? (await window.read(offset));
       if (!this.#isExpected(frame, offset)) {
         offset = await this.#skipDamage(frame, offset);

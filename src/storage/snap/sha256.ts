@@ -132,7 +132,7 @@ export class Sha256Thread implements Sha256 {
       if (digest !== undefined) this.#digest = digest;
       this.#wake();
     });
-    this.#worker.on('error', (error) => {
+    this.#worker.on('error', (error: Error) => {
       if (isSystemError(error) && this.#path !== undefined) error.path ??= this.#path;
       this.#failure ??= error;
     });
@@ -150,7 +150,7 @@ export class Sha256Thread implements Sha256 {
   }
 
   async update(bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const part = bytes.subarray(at, at + SLOT_BYTES - this.#length);
       const start = this.#offset + this.#length;
       // `set` copies into shared memory word by word, which takes twice as long.

@@ -155,7 +155,7 @@ async function hashOfFile(
   await growth.reach(1);
   const hash = await openSha256(growth.expectedBytes, workerProgram(SHA256_PROGRAM), silentLogger);
   try {
-    for (let read = 0; ; ) {
+    for (let read = 0; ;) {
       const end = (await growth.reach(read + STEP_BYTES + tailBytes)) - tailBytes;
       if (end <= read) return await hash.digest();
       await hash.updateFromFile(file, read, end);

@@ -51,7 +51,7 @@ export function isEndMark(buffer: Buffer, offset: number): boolean {
  * partly written if one of its sectors contains only zeros.
  */
 export function isTorn(recordAndPadding: Uint8Array, fileOffset: number): boolean {
-  for (let at = 0; at < recordAndPadding.length; ) {
+  for (let at = 0; at < recordAndPadding.length;) {
     const toBoundary = SECTOR_BYTES - ((fileOffset + at) % SECTOR_BYTES);
     const end = Math.min(at + toBoundary, recordAndPadding.length);
     if (isAllZero(recordAndPadding, at, end)) return true;

@@ -106,7 +106,7 @@ export class SegmentWindow {
    */
   async search(from: number): Promise<{ offset: number | undefined; isZero: boolean }> {
     let isZero = true;
-    for (let offset = from; offset < this.#size; ) {
+    for (let offset = from; offset < this.#size;) {
       if (!this.#has(offset, Math.min(PAGE_BYTES + HEAD_BYTES, this.#size - offset))) {
         await this.#load(offset, PAGE_BYTES + HEAD_BYTES);
       }
@@ -176,7 +176,7 @@ export class SegmentWindow {
 
   async #readPages(from: number, length: number): Promise<Buffer> {
     const chunk = this.#memory.subarray(0, length).fill(0);
-    for (let offset = from; offset < from + length; ) {
+    for (let offset = from; offset < from + length;) {
       const end = Math.min(offset - (offset % PAGE_BYTES) + PAGE_BYTES, from + length);
       try {
         chunk.set(await this.#file.read(offset, end - offset), offset - from);

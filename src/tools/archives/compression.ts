@@ -6,7 +6,7 @@ import { inParallel } from '../../base/chunks.js';
 import { noteBufferGarbage } from '../../base/platform/process/buffer-garbage.js';
 import { parallelTasks } from '../../base/platform/process/thread-pool.js';
 import type { Compression } from './compression-kind.js';
-import { zstdCompressor } from './zstd-library.js';
+import { compressFrame } from './zstd-library.js';
 
 /* Compresses with gzip or zstd, and decompresses gzip. `zstd.ts` decompresses zstd. */
 
@@ -29,9 +29,8 @@ const compress = promisify<Uint8Array, ZlibOptions, Buffer>(gzip);
 const gzipBlock: Compress = (block) =>
   compress(block, { level: GZIP_LEVEL, chunkSize: block.length + 4096 });
 
-/** @throws ToolError if this installation cannot compress in that way */
 function compressor(compression: Compression): Compress {
-  return compression === 'gzip' ? gzipBlock : zstdCompressor();
+  return compression === 'gzip' ? gzipBlock : compressFrame;
 }
 
 /**
@@ -63,7 +62,7 @@ async function* blocksOf(
   let block = memory();
   let filled = 0;
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const part = chunk.subarray(at, at + BLOCK_BYTES - filled);
       block.set(part, filled);
       at += part.length;

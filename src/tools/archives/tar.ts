@@ -1,4 +1,4 @@
-import { Header } from 'tar/header';
+import { Header } from 'tar/core/raw';
 import { startingWith } from '../../base/chunks.js';
 
 /*
@@ -106,7 +106,7 @@ type PaxRecords = ReadonlyMap<string, string>;
  */
 function paxRecords(body: Buffer): PaxRecords {
   const records = new Map<string, string>();
-  for (let at = 0; at < body.length && body[at] !== 0; ) {
+  for (let at = 0; at < body.length && body[at] !== 0;) {
     const length = Number.parseInt(body.toString('latin1', at, at + NUMBER_BYTES), 10);
     const record = length > 0 ? body.toString('utf8', at, at + length) : '';
     const [, name, value = ''] = /^\d+ ([^=]+)=(.*)\n$/s.exec(record) ?? [];
@@ -152,7 +152,7 @@ async function paxLayout(
   // The map has a number on each line, and begins with the count of regions.
   const limit = input.position + Math.min(MAX_META_BYTES, storedBytes);
   const numbers: number[] = [];
-  for (let unfinished = ''; numbers.length <= 2 * (numbers[0] ?? 0); ) {
+  for (let unfinished = ''; numbers.length <= 2 * (numbers[0] ?? 0);) {
     if (input.position >= limit) throw new Error('a sparse file has too many holes');
     const lines = (unfinished + (await input.read(BLOCK_BYTES)).toString('latin1')).split('\n');
     unfinished = lines.pop()?.slice(0, BLOCK_BYTES) ?? '';
@@ -207,7 +207,7 @@ class Input {
   }
 
   async *take(length: number): AsyncGenerator<Uint8Array> {
-    for (const end = this.position + length; this.position < end; ) yield await this.#piece(end);
+    for (const end = this.position + length; this.position < end;) yield await this.#piece(end);
   }
 
   async read(length: number): Promise<Buffer> {

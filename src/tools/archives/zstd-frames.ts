@@ -33,8 +33,7 @@ export interface FramePart {
 
 /**
  * Cuts a zstd file into parts whose content has a limited size, without decompressing them. The
- * frames are found here because the decoders (`../zstd-library.ts`) differ in what they do with
- * several frames, and with a file that ends early.
+ * frames are found here so that several threads can work on them, and an early end is named.
  * @throws BackupDamage, and the errors of `chunks`
  */
 export async function* frameParts(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<FramePart> {
@@ -116,7 +115,7 @@ class Input {
   }
 
   async pass(length: number): Promise<void> {
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       if (!(await this.hasMore())) throw damage('unexpected end of file');
       const step = Math.min(left, this.#chunk.length - this.#at);
       this.#at += step;

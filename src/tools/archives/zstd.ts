@@ -3,7 +3,7 @@ import { errorMessage } from '../../base/errors.js';
 import { parallelTasks } from '../../base/platform/process/thread-pool.js';
 import { BackupDamage } from './damage.js';
 import { type FramePart, frameParts } from './zstd-frames.js';
-import { frameDecompressor, type StreamDecompressor, streamDecompressor } from './zstd-library.js';
+import { decompressFrame, type StreamDecompressor, streamDecompressor } from './zstd-library.js';
 
 /**
  * Decompresses Zstandard as a stream. A file consists of independent *frames*. Short frames, as in
@@ -12,16 +12,12 @@ import { frameDecompressor, type StreamDecompressor, streamDecompressor } from '
  * @throws BackupDamage, and the errors of `chunks`
  */
 export async function* unzstd(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  let ofFrame: { readonly decompress: ReturnType<typeof frameDecompressor> } | undefined;
   let stream: StreamDecompressor | undefined;
   let streamed: Promise<Uint8Array[]> = Promise.resolve([]);
   const decode = async ({ bytes, isFirst, isLast }: FramePart): Promise<Uint8Array[]> => {
-    if (isFirst && isLast) {
-      ofFrame ??= { decompress: frameDecompressor() };
-      if (ofFrame.decompress !== undefined) return [await ofFrame.decompress(bytes)];
-    }
-    streamed = streamed.then(async () => {
-      if (isFirst || stream === undefined) stream = await streamDecompressor();
+    if (isFirst && isLast) return [await decompressFrame(bytes)];
+    streamed = streamed.then(() => {
+      if (isFirst || stream === undefined) stream = streamDecompressor();
       return stream.push(bytes, isLast);
     });
     return streamed;

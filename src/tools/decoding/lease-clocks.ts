@@ -146,7 +146,7 @@ function agreeing(all: readonly Witness[], nowMillis: number | undefined): Witne
       all.filter((other) => other !== one && (isAhead(one, other) || isAhead(other, one))),
     ]),
   );
-  for (let left = [...all]; ; ) {
+  for (let left = [...all]; ;) {
     const counts = left.map(
       (one) => opponents.get(one)?.filter((other) => left.includes(other)).length ?? 0,
     );

@@ -24,8 +24,7 @@ import { withoutNames } from './write-facts.js';
 
 /** A line of the report, with a colour if it should stand out. */
 type Line =
-  | string
-  | { readonly text: string; readonly colour: 'red' | 'green' | 'yellow' | 'cyan' };
+  string | { readonly text: string; readonly colour: 'red' | 'green' | 'yellow' | 'cyan' };
 
 interface ReportOptions {
   readonly checks?: readonly Check[];

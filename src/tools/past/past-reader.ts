@@ -128,7 +128,7 @@ export class PastReader {
     const { range, to } = request;
     let round: Round | undefined;
     // Revision 1 is the empty store.
-    for (let from = Math.max(2, request.from); from <= to; ) {
+    for (let from = Math.max(2, request.from); from <= to;) {
       const rest = { ...request, from };
       const share = round ? round.changedRevisions / round.revisions : cost.shareOf(range);
       const isCheap = isRecent(rest) || cost.allowsWatch(rest, share, this.#spent);

@@ -143,7 +143,7 @@ export async function* searchKeys(
 /** Asks for the next batch before it yields one, so that a server works during the matching. */
 async function* readAhead(batches: AsyncGenerator<Batch>): AsyncGenerator<Batch> {
   try {
-    for (let next = batches.next(); ; ) {
+    for (let next = batches.next(); ;) {
       const { done, value } = await next;
       if (done) return;
       next = batches.next();

@@ -43,7 +43,7 @@ async function recordOfMember(
 ): Promise<TimeEvidence | undefined> {
   try {
     const spans: TimeSpan[] = [];
-    for (let afterRevision = Math.max(0, compacted - 1); ; ) {
+    for (let afterRevision = Math.max(0, compacted - 1); ;) {
       const options = { ...callOptions(), expected: 'any' } as const;
       const askedMillis = nodeClock.wallMillis();
       const page = await client.call(TIMES_METHODS.list, { afterRevision }, options);

@@ -166,7 +166,7 @@ class Walk {
     let left = keys;
     for (let at = path.length - 1; at >= 0; at--) {
       const stem = path.slice(0, at);
-      for (let byte = path.charCodeAt(at) + 1, step = 1; byte < BYTE_VALUES; ) {
+      for (let byte = path.charCodeAt(at) + 1, step = 1; byte < BYTE_VALUES;) {
         const start = stem + String.fromCharCode(byte);
         // Counts of different revisions do not add up, so they cannot show that no key is left.
         if ((left <= 0 && !this.#isLater) || !isBefore(start, limit)) return;

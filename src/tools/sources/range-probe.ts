@@ -48,7 +48,7 @@ export class RangeProbe {
     const { range, limit } = request;
     const keyValues: KeyValue[] = [];
     let [{ key }, { revision }] = [range, request];
-    for (let misses = 0; ; ) {
+    for (let misses = 0; ;) {
       const depth = Math.min(this.#depth, key.length);
       const cut = depth > this.#level ? cutBefore(key.subarray(0, depth), range) : undefined;
       const page = await cluster.countedPage({

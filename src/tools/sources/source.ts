@@ -299,7 +299,7 @@ export async function* keysAt<Lookup extends KeyLookup>(
   source: Pick<KeySource, 'lookUp'>,
   lookups: readonly Lookup[],
 ): AsyncGenerator<[Lookup, KeyValue | undefined][]> {
-  for (let at = 0, width = MAX_LOOKUPS; at < lookups.length; ) {
+  for (let at = 0, width = MAX_LOOKUPS; at < lookups.length;) {
     const asked = lookups.slice(at, at + width);
     const found = await source.lookUp(asked);
     yield found.map((keyValue, place) => [asked[place] as Lookup, keyValue]);
@@ -356,7 +356,7 @@ export async function* keyPages(
 ): AsyncGenerator<KeyPage> {
   let limit = firstPage;
   let { revision } = request;
-  for (let range: SourceRange | undefined = request.range; range !== undefined; ) {
+  for (let range: SourceRange | undefined = request.range; range !== undefined;) {
     const asked: PageRequest = { maxBytes: PAGE_BYTES, ...request, range, revision, limit };
     const page = await source.page(asked);
     yield page;

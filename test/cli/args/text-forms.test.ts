@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { argumentBytes, argumentText, restoreArguments } from '../../../src/base/argument-bytes.js';
 import { parseCsvRecord } from '../../../src/base/flags/go-csv.js';
@@ -8,16 +8,16 @@ import { splitWords } from '../../../src/cli/args/tokens.js';
 import { CommandFailure } from '../../../src/cli/exit.js';
 
 describe('argument bytes', () => {
-  it('survive a conversion to a string and back', () => {
-    fc.assert(
+  it('survive a conversion to a string and back', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         expect(argumentBytes(argumentText(bytes))).toEqual(Buffer.from(bytes));
       }),
     );
   });
 
-  it('are UTF-8 for ordinary text', () => {
-    fc.assert(
+  it('are UTF-8 for ordinary text', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), (text) => {
         expect(argumentText(Buffer.from(text))).toBe(text);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { withTextIds } from '../../../src/cli/output/text-ids.js';
 
@@ -13,10 +13,10 @@ it('writes the id of a lease in hexadecimal, and that of a request with all its 
   });
 });
 
-it('changes no text, whatever it looks like', () => {
+it('changes no text, whatever it looks like', async () => {
   const pieces = fc.constantFrom('"', '\\', ':', ',', '{', 'lease', '12345678901234567890', '5');
   const text = fc.array(pieces).map((each) => each.join(''));
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.double({ noNaN: true, min: 0, max: 1e6 }), (key_text, seconds) => {
       const line = JSON.stringify({ key_text, seconds, list: [key_text] });
       expect(withTextIds(line)).toBe(line);

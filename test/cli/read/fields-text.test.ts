@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { textWidth } from '../../../src/cli/output/text-width.js';
 import { fieldsText } from '../../../src/cli/read/fields-text.js';
@@ -22,11 +22,11 @@ it('values that fit are shown whole, and a pipe gets what it always did', () => 
   );
 });
 
-it('whatever two values share, the difference is shown within the room', () => {
+it('whatever two values share, the difference is shown within the room', async () => {
   const shared = fc.string({ unit: fc.constantFrom(...'ab/:.-é😀'), maxLength: 150, size: 'max' });
   const path = fc.string({ unit: fc.constantFrom(...'spec.'), maxLength: 90, size: 'max' });
   const room = fc.integer({ min: 60, max: 200 });
-  fc.assert(
+  await fc.assert(
     fc.property(path, shared, shared, room, fc.nat(4), (name, start, end, columns, others) => {
       const [field] = one(name, `${start}OLD${end}`, `${start}NEWER${end}`).fields;
       const text = fieldsText({ fields: Array(1 + others).fill(field), moreFields: 0 }, columns);

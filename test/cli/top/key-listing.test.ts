@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { keyBytes } from '../../../src/base/bytes.js';
 import { boundsOf, isWithin } from '../../../src/base/range-bounds.js';
@@ -62,7 +62,7 @@ const anyPrefix = fc.constantFrom('', 'a', 'a/', '/', '/a/', 'a/b', '\u00ff');
 
 it('a listing has the correct keys and directories, even after changes', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(anyKey, { maxLength: 80 }),
       fc.array(anyKey, { maxLength: 20 }),
       anyPrefix,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { changesPage, type KeyPagesContext, valuePage } from '../../../src/cli/top/key-pages.js';
 import { ListingPage } from '../../../src/cli/top/listing-page.js';
@@ -104,7 +104,7 @@ it('previews only the keys near the screen while a file is read, and more as the
 
 it('draws arbitrary keys at any screen size, without control characters or lines that are too long', async () => {
   const anyKey = fc.uint8Array({ minLength: 1, maxLength: 200 });
-  const keys = fc.sample(fc.oneof(anyKey, fc.string({ minLength: 1, unit: 'binary' })), {
+  const keys = await fc.sample(fc.oneof(anyKey, fc.string({ minLength: 1, unit: 'binary' })), {
     numRuns: 60,
     seed: 1,
   });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatQuery, parseQuery } from '../../../src/cli/ui/page/query.js';
 import { shownKey, timeText, toBytes, withZone } from '../../../src/cli/ui/page/text.js';
@@ -14,8 +14,8 @@ const stored = (value: string | Buffer) =>
 const textOf = (value: string | Buffer): string => shownValue(stored(value), {}).text;
 
 describe('a key', () => {
-  it('survives a URL', () => {
-    fc.assert(
+  it('survives a URL', async () => {
+    await fc.assert(
       fc.property(anyKey, (key) => {
         const { search } = new URL(`http://127.0.0.1/?${formatQuery({ key, rev: '1' })}`);
         expect(parseQuery(search.slice(1))).toEqual({ key, rev: '1' });
@@ -33,9 +33,9 @@ describe('a key', () => {
 });
 
 describe('a value', () => {
-  it('in JSON is indented as JSON.stringify does it', () => {
+  it('in JSON is indented as JSON.stringify does it', async () => {
     const ascii = fc.jsonValue({ stringUnit: 'grapheme-ascii', maxDepth: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(ascii), (value) => {
         expect(textOf(JSON.stringify(value))).toBe(JSON.stringify(value, undefined, 2));
       }),

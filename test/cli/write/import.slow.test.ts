@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { parse } from 'csv-parse/sync';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { processTerminal } from '../../../src/cli/terminal/terminal.js';
 import { withRepeatableInput } from '../../../src/cli/write/repeatable-input.js';
@@ -58,7 +58,7 @@ const AWKWARD = [
 async function fill(): Promise<void> {
   const { ID } = await client.lease.grant({ TTL: 600 });
   const pieces = fc.constantFrom(...' \n\t"\'\\:-#,a1é');
-  const random = fc.sample(fc.string({ unit: pieces }), { seed: 1, numRuns: 40 });
+  const random = await fc.sample(fc.string({ unit: pieces }), { seed: 1, numRuns: 40 });
   const values = [...AWKWARD, ...random.map((text) => Buffer.from(text)), Buffer.of(0xff, 0)];
   await Promise.all(
     values.map((value, index) => {

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { succeed } from '../../safety/support.js';
 import { binaryPath } from '../../support/binary.js';
@@ -63,7 +63,7 @@ it.skipIf(spawnSync('age', ['--version']).error)(
   'age and tar extract what a restore does, which is what was there',
   async () => {
     const { key, backUp, archives, restore } = await controlPlane();
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(entry, { minLength: 1, maxLength: 12 }),
       async (entries) => {
         const root = realpathSync(await tempDir());

@@ -110,7 +110,7 @@ it(`${FAULTS} random faults in the database of a member cause no wrong answer, a
     await model.check(victim);
     for (let write = 0; write < 5; write++) await model.write(healthy);
     const title = `fault ${fault} (${kind}, ${state})`;
-    for (let isWell = false, began = Date.now(); !isWell; ) {
+    for (let isWell = false, began = Date.now(); !isWell;) {
       expect(Date.now() - began, `${title}\n${victim.lastLines()}`).toBeLessThan(FAULT_MILLIS);
       if (!victim.isRunning) {
         // Only LMDB itself may end the process, and not in silence. The next start recovers.

@@ -144,7 +144,7 @@ describe.skipIf(!hasRealEtcd || !canBeOtherUser)('stored data that a command ser
 
   async function firstLine(running: Running, stream: 'stdout' | 'stderr'): Promise<string> {
     const ended = running.done.then(({ stderr }) => Promise.reject(new Error(stderr)));
-    for (let printed = ''; ; ) {
+    for (let printed = ''; ;) {
       printed += (await Promise.race([once(running.child[stream], 'data'), ended]))[0];
       const line = printed.split('\n').find((each) => /^(http|serving )/.test(each));
       if (line !== undefined) return line;
@@ -380,7 +380,7 @@ describe.skipIf(!hasRealEtcd || !canBeOtherUser)('stored data that a command ser
       const [flag = ''] = /--listen-client-urls=\S+/.exec(refused.stderr) ?? [];
       const server = blind(...source, flag.replace('unix://PATH', url));
       onTestFinished(async () => void (server.kill() && (await server)));
-      while (!existsSync(path) && server.exitCode === null) await sleep(10);
+      while (!existsSync(path) && server.nodeChildProcess.exitCode === null) await sleep(10);
       const read = await runLine('etcdkit', [
         'get',
         '/app/password',

@@ -49,7 +49,7 @@ describe('a server with auto-compaction', () => {
     const key = Buffer.from('k');
     for (let count = 0; count < 5; count++) await client.kv.put({ key });
     // The first compaction uses the oldest sample, which may be from the empty store.
-    for (let revision = 0; revision < 6; ) {
+    for (let revision = 0; revision < 6;) {
       const fields = await log.next();
       expect(fields).toMatchObject({ 'compact-period': '300ms', took: expect.any(String) });
       revision = Number(fields.revision);

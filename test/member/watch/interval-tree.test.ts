@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { IntervalTree, type KeyRange } from '../../../src/member/watch/interval-tree.js';
 
@@ -6,9 +6,9 @@ const key = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 3 });
 const range = fc.record({ start: key, end: fc.option(key, { nil: undefined }) });
 
 describe('IntervalTree', () => {
-  it('finds the same ranges as a linear search', () => {
+  it('finds the same ranges as a linear search', async () => {
     const step = fc.record({ range, removes: fc.nat(), isRemoval: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 40 }),
         fc.array(key, { maxLength: 5 }),

@@ -94,7 +94,7 @@ it.each([2, 3])(
     while (searches.mock.calls.length === 0) turn();
     await store.compact(revision);
     const received: number[] = [];
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = turn();
       const message = stream.take();
       if (message !== undefined) received.push(message.events.length - message.compactRevision);
@@ -124,7 +124,7 @@ it.each(['synced', 'behind'])(
     ];
     if (state === 'synced') change();
     const received = streams.map((): string[][] => []);
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = turn();
       for (const [i, stream] of streams.entries()) {
         const message = stream.take();

@@ -242,7 +242,7 @@ describe('Watch over gRPC', () => {
     expect(heldBytes() - before).toBeLessThan((watchers * writes * value.length) / 4);
     stream.resume();
     const nextRevisions = new Map<bigint, number>();
-    for (let seen = 0; seen < watchers * writes; ) {
+    for (let seen = 0; seen < watchers * writes;) {
       const { watchId, events } = await stream.next();
       for (const { kv } of events) {
         const expected = nextRevisions.get(watchId) ?? first;

@@ -77,7 +77,7 @@ class Run {
    * number of events.
    */
   finish(): number {
-    for (let waiting = true; waiting; ) {
+    for (let waiting = true; waiting;) {
       this.#test.settle();
       waiting = false;
       for (const reader of this.#readers) {

@@ -104,7 +104,7 @@ function takeAll(stream: WatchStream): WatchMessage[] {
 /** Reads until there are no more responses. Returns the events of each watcher. */
 function readAll(hub: CountingHub, streams: readonly WatchStream[]): Map<string, Event[]> {
   const seen = new Map<string, Event[]>();
-  for (let isBusy = true; isBusy; ) {
+  for (let isBusy = true; isBusy;) {
     isBusy = hub.turn();
     for (const [position, stream] of streams.entries()) {
       for (const { watchId, events } of takeAll(stream)) {
@@ -145,7 +145,7 @@ it('reads missed events only a few times for a slow client, however many watcher
   }
   // The client reads a little at a time, and the hub runs in between.
   const seen = new Map<bigint, number>();
-  for (let isBusy = true; isBusy; ) {
+  for (let isBusy = true; isBusy;) {
     isBusy = hub.turn();
     for (let i = 0; i < 500; i++) {
       const message = stream.take();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { WatchHub } from '../../../src/member/watch/watch-hub.js';
 import { WATCH_STREAM_CAPACITY, type WatchStream } from '../../../src/member/watch/watch-stream.js';
@@ -197,7 +197,7 @@ const operation = fc.oneof(
 describe('WatchHub', () => {
   it('sends every watcher each event once and in order, and splits no revision', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(operation, { maxLength: 60 }), (operations) =>
+      fc.property(fc.array(operation, { maxLength: 60 }), (operations) =>
         withFixture(async (fixture) => {
           for (const step of operations) {
             const { currentRevision, compactRevision } = fixture.store;

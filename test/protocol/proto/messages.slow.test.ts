@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DecodeError } from '../../../src/protocol/proto/decode-error.js';
 import * as authpb from '../../../src/protocol/proto/gen/authpb/auth.js';
@@ -146,8 +146,8 @@ describe('proto2 messages', () => {
 });
 
 describe('malformed input', () => {
-  it('throws only DecodeError, for every message type', () => {
-    fc.assert(
+  it('throws only DecodeError, for every message type', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (random) => {
         for (const [, codec] of CODECS) {
           expectOnlyDecodeErrors(Buffer.from(random).subarray(0, 2), codec.decode);
@@ -163,8 +163,8 @@ describe('malformed input', () => {
     expect(CODECS.length).toBeGreaterThan(140);
   });
 
-  it('throws only DecodeError if valid messages are damaged', () => {
-    fc.assert(
+  it('throws only DecodeError if valid messages are damaged', async () => {
+    await fc.assert(
       fc.property(txnRequest, watchResponse, (request, response) => {
         expectOnlyDecodeErrors(
           rpc.TxnRequest.encode(request).finish().subarray(0, 300),

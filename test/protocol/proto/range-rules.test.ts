@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { finish } from '../../../src/base/steps.js';
 import { AT_ONCE, executeRange, type RangeResult } from '../../../src/member/apply/kv/range.js';
@@ -74,7 +74,7 @@ async function expectServersAnswers(
   generated: fc.Arbitrary<RangeRequest>,
   answer: (request: RangeRequest) => Answer | Promise<Answer>,
 ): Promise<void> {
-  const property = fc.asyncProperty(generated, async (request) => {
+  const property = fc.property(generated, async (request) => {
     const { kvs, more, count } = await answer(request);
     expect({ kvs, more, count }).toEqual(decoded(executeRange(test.store.reader, request)));
   });

@@ -31,7 +31,7 @@ async function memberFile(version: string, file: string): Promise<Buffer> {
 
 /** Returns the records of a segment without their frames. */
 function* frames(wal: Buffer): Generator<Buffer> {
-  for (let offset = 0; offset + 8 <= wal.length; ) {
+  for (let offset = 0; offset + 8 <= wal.length;) {
     const length = wal.readUInt32LE(offset);
     const top = wal.readUInt32LE(offset + 4);
     if (length === 0 && top === 0) {

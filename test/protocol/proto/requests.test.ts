@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import * as rpc from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import type { MessageCodec } from '../../../src/protocol/proto/wire/message.js';
@@ -6,16 +6,16 @@ import { expectOnlyDecodeErrors } from './support/arbitraries.js';
 import * as arbitrary from './support/messages.js';
 
 function itDecodes<T>(name: string, messages: fc.Arbitrary<T>, codec: MessageCodec<T>): void {
-  it(name, () => {
-    fc.assert(
+  it(name, async () => {
+    await fc.assert(
       fc.property(messages, (message) => {
         expect(codec.decode(codec.encode(message).finish())).toEqual(message);
       }),
     );
   });
 
-  it(`${name}: malformed bytes throw only DecodeError`, () => {
-    fc.assert(
+  it(`${name}: malformed bytes throw only DecodeError`, async () => {
+    await fc.assert(
       fc.property(messages, (message) => {
         expectOnlyDecodeErrors(codec.encode(message).finish().subarray(0, 400), (bytes) =>
           codec.decode(bytes),

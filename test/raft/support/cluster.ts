@@ -277,7 +277,7 @@ export class Cluster {
    */
   settle(lost: (message: Message) => boolean = () => false): void {
     let rounds = 0;
-    for (let busy = true; busy; ) {
+    for (let busy = true; busy;) {
       busy = false;
       if (++rounds > MAX_ROUNDS) {
         throw new Error(`the cluster does not come to rest:\n${this.describe()}`);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
 import { MetricRegistry } from '../../../src/base/metrics/registry.js';
@@ -151,7 +151,7 @@ describe('a line', () => {
       fc.string({ unit: 'binary', minLength: 1 }).map((text) => Buffer.from(text)),
     );
     await fc.assert(
-      fc.asyncProperty(keys, async (key) => {
+      fc.property(keys, async (key) => {
         const { call, lines } = audited(kv.put.path, () => Buffer.alloc(0));
         await call(putBytes(key, Buffer.from('a-secret-value-of-a-put')));
         const [line = {}] = await lines();
@@ -188,28 +188,24 @@ describe('a line', () => {
         ]),
       );
     await fc.assert(
-      fc.asyncProperty(
-        fc.constantFrom(kv.put.path, kv.range.path),
-        request,
-        async (path, bytes) => {
-          const { call, lines } = audited(path, () => Buffer.alloc(7));
-          await call(bytes);
-          const members = requestMembers(bytes, REQUEST_FIELDS.get(path) ?? []);
-          const [line] = await lines();
-          expect(line).toEqual({
-            time: expect.any(String),
-            method: path.slice(path.lastIndexOf('.') + 1),
-            user: '',
-            cn: 'client-of-certificate',
-            peer: '10.0.0.1:77',
-            ...(JSON.parse(`{${members.slice(1)}}`) as object),
-            request_bytes: bytes.length,
-            response_bytes: 7,
-            code: 'OK',
-            ms: 0,
-          });
-        },
-      ),
+      fc.property(fc.constantFrom(kv.put.path, kv.range.path), request, async (path, bytes) => {
+        const { call, lines } = audited(path, () => Buffer.alloc(7));
+        await call(bytes);
+        const members = requestMembers(bytes, REQUEST_FIELDS.get(path) ?? []);
+        const [line] = await lines();
+        expect(line).toEqual({
+          time: expect.any(String),
+          method: path.slice(path.lastIndexOf('.') + 1),
+          user: '',
+          cn: 'client-of-certificate',
+          peer: '10.0.0.1:77',
+          ...(JSON.parse(`{${members.slice(1)}}`) as object),
+          request_bytes: bytes.length,
+          response_bytes: 7,
+          code: 'OK',
+          ms: 0,
+        });
+      }),
       { numRuns: 500 },
     );
   });

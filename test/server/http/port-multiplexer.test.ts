@@ -4,7 +4,7 @@ import http from 'node:http';
 import net from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Client, credentials } from '@grpc/grpc-js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
@@ -196,7 +196,7 @@ describe('PortMultiplexer', () => {
     port.start();
     const heads = ['', 'GET / HTTP/1.1\r\n', 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'];
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.constantFrom(...heads),
         fc.uint8Array({ maxLength: 200 }),
         fc.boolean(),

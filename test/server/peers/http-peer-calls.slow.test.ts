@@ -1,5 +1,5 @@
 import { Agent } from 'node:http';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
@@ -53,7 +53,7 @@ describe('requests to etcdkit peers', () => {
     let members: Awaited<ReturnType<typeof calls.members>>['members'] = [];
     const url = await peer({ members: () => members });
     await fc.assert(
-      fc.asyncProperty(fc.array(member, { maxLength: 3 }), async (list) => {
+      fc.property(fc.array(member, { maxLength: 3 }), async (list) => {
         members = list;
         expect(await calls.members([url], TIMEOUT_MILLIS)).toEqual({
           clusterId: CLUSTER_ID,

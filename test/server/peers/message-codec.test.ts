@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DecodeError } from '../../../src/protocol/proto/decode-error.js';
 import { Message as WireMessage } from '../../../src/protocol/proto/gen/raftpb/raft.js';
@@ -8,16 +8,16 @@ import { isLinkHeartbeat } from '../../../src/server/peers/stream-codec.js';
 import { messages } from './arbitrary-messages.js';
 
 describe('the message codec', () => {
-  it('decodes what it encoded', () => {
-    fc.assert(
+  it('decodes what it encoded', async () => {
+    await fc.assert(
       fc.property(messages, (message) => {
         expect(decodeMessage(encodeMessage(message))).toEqual(message);
       }),
     );
   });
 
-  it('is compatible with the generated codec', () => {
-    fc.assert(
+  it('is compatible with the generated codec', async () => {
+    await fc.assert(
       fc.property(messages, (message) => {
         const wire = WireMessage.decode(encodeMessage(message));
         expect(wire.to ?? 0n).toBe(message.to);
@@ -56,8 +56,8 @@ describe('the message codec', () => {
     expect(wire.snapshot?.metadata?.confState).toBeDefined();
   });
 
-  it('throws nothing but a DecodeError for truncated and corrupted messages', () => {
-    fc.assert(
+  it('throws nothing but a DecodeError for truncated and corrupted messages', async () => {
+    await fc.assert(
       fc.property(messages, (message) => {
         const bytes = encodeMessage(message);
         for (let end = 0; end < bytes.length; end++) tryDecode(bytes.subarray(0, end));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DecodeError } from '../../../src/protocol/proto/decode-error.js';
 import { type Message, MessageType, newMessage } from '../../../src/raft/types.js';
@@ -67,8 +67,8 @@ function survives(kind: StreamKind, bytes: Buffer): void {
 }
 
 describe('stream frames', () => {
-  it('of the message stream are decoded however they are split', () => {
-    fc.assert(
+  it('of the message stream are decoded however they are split', async () => {
+    await fc.assert(
       fc.property(fc.array(messages, { maxLength: 6 }), cuts, (sent, places) => {
         const bytes = encodeAll('message', sent);
         expect(decodeAll(new MessageStreamDecoder(), cut(bytes, places))).toEqual(sent);
@@ -76,8 +76,8 @@ describe('stream frames', () => {
     );
   });
 
-  it('of the msgapp stream are decoded however they are split', () => {
-    fc.assert(
+  it('of the msgapp stream are decoded however they are split', async () => {
+    await fc.assert(
       fc.property(appendSequences, cuts, (sent, places) => {
         const bytes = encodeAll('msgapp', sent);
         expect(decodeAll(new MsgAppStreamDecoder(2n, 1n), cut(bytes, places))).toEqual(sent);
@@ -120,8 +120,8 @@ describe('stream frames', () => {
     expect(Buffer.concat(batch.take()).toString('hex')).toBe('00000000000000020808');
   });
 
-  it('are not decoded before they are complete', () => {
-    fc.assert(
+  it('are not decoded before they are complete', async () => {
+    await fc.assert(
       fc.property(appendSequences, (sent) => {
         const bytes = encodeAll('msgapp', sent);
         for (let end = 0; end < bytes.length; end++) {
@@ -133,8 +133,8 @@ describe('stream frames', () => {
     );
   });
 
-  it('with a flipped bit cause no unexpected error', () => {
-    fc.assert(
+  it('with a flipped bit cause no unexpected error', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...STREAM_KINDS), appendSequences, (kind, sent) => {
         const bytes = encodeAll(kind, sent);
         for (let bit = 0; bit < bytes.length * 8; bit++) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type DeferredRows, SortedRows } from '../../../src/storage/backend/sorted-rows.js';
 
@@ -26,14 +26,14 @@ function deferred(keys: readonly string[], value: number): DeferredRows<number> 
 }
 
 describe('SortedRows', () => {
-  it('agrees with a plain map over many chunks, and so do its clones', () => {
+  it('agrees with a plain map over many chunks, and so do its clones', async () => {
     const span = fc.record({
       kind: fc.constantFrom('set', 'delete', 'clone', 'append'),
       from: fc.integer({ min: 0, max: 4000 }),
       count: fc.integer({ min: 1, max: 900 }),
       step: fc.constantFrom(-7, -1, 1, 3, 11),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(span, { maxLength: 25 }), (spans) => {
         const rows = new SortedRows<number>();
         const model = new Map<string, number>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../../src/base/platform/time/clock.js';
 import type { Backend, Bucket } from '../../../src/storage/backend/backend.js';
@@ -91,7 +91,7 @@ export function describeBackend(name: string, makeHarness: () => Promise<Backend
         { weight: 2, arbitrary: fc.tuple(fc.constant('range' as const), bucket, key, key) },
       );
       await fc.assert(
-        fc.asyncProperty(fc.array(step, { maxLength: 80 }), async (steps) => {
+        fc.property(fc.array(step, { maxLength: 80 }), async (steps) => {
           const store = await makeHarness();
           const backend = await store.open({ clock });
           const model: Record<'key' | 'lease', Map<string, string>> = {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BboltError } from '../../../src/storage/bbolt/bbolt-error.js';
 import { decodeLeaf } from '../../../src/storage/bbolt/leaf.js';
@@ -15,10 +15,10 @@ function leafOf(keys: readonly Uint8Array[]): Buffer {
 }
 
 describe('a leaf', () => {
-  it('is accepted only if its keys are in ascending byte order, for common prefixes of any length', () => {
+  it('is accepted only if its keys are in ascending byte order, for common prefixes of any length', async () => {
     const shared = fc.integer({ min: 0, max: 80 }).map((length) => Buffer.alloc(length, 0x61));
     const tail = fc.uint8Array({ maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(shared, tail, tail, (start, a, b) => {
         const [first, second] = [Buffer.concat([start, a]), Buffer.concat([start, b])];
         const page = leafOf([first, second]);

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { finish } from '../../../src/base/steps.js';
@@ -58,7 +58,7 @@ function digest(content: Content): Record<string, string> {
 /** Returns the number of children of every branch page. */
 function branchSizes(image: Buffer): number[] {
   const sizes: number[] = [];
-  for (let at = 2 * PAGE_BYTES; at < image.length; ) {
+  for (let at = 2 * PAGE_BYTES; at < image.length;) {
     const header = decodePageHeader(image, at);
     const bytes = (header.overflow + 1) * PAGE_BYTES;
     if (header.flags === PageKind.branch) {
@@ -102,7 +102,7 @@ describe('a bbolt file', () => {
       noNullPrototype: true,
     });
     await fc.assert(
-      fc.asyncProperty(content, fc.boolean(), async (buckets, storeFreelist) => {
+      fc.property(content, fc.boolean(), async (buckets, storeFreelist) => {
         const image = imageOf(buckets, { storeFreelist });
         expect(digest(await readBack(image))).toEqual(digest(buckets));
       }),

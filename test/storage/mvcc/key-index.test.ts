@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KeyIndex } from '../../../src/storage/mvcc/key-index.js';
 
@@ -23,7 +23,7 @@ function threeLives(): KeyIndex {
  */
 function compact(index: KeyIndex, atRevision: number, chunk = 3): boolean {
   let anyRetained = false;
-  for (let next: string | undefined = ''; next !== undefined; ) {
+  for (let next: string | undefined = ''; next !== undefined;) {
     const step = index.compactChunk(next, atRevision, chunk);
     anyRetained ||= step.anyRetained;
     next = step.next;
@@ -214,7 +214,7 @@ describe('many keys', () => {
 });
 
 describe('tombstoneSome', () => {
-  it('has the same result as deleting the keys one by one', () => {
+  it('has the same result as deleting the keys one by one', async () => {
     const key = (n: number): string => String(n).padStart(4, '0');
     const command = fc.record({
       kind: fc.constantFrom('put', 'put', 'deleteOne', 'deleteRange', 'compact'),
@@ -222,7 +222,7 @@ describe('tombstoneSome', () => {
       count: fc.integer({ min: 1, max: 500 }),
       limit: fc.integer({ min: 1, max: 4 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 20 }), (commands) => {
         const index = new KeyIndex();
         const single = new KeyIndex();
@@ -241,7 +241,7 @@ describe('tombstoneSome', () => {
             expect(compact(index, compacted, 50)).toBe(compact(single, compacted, 50));
           } else {
             const deleted: string[] = [];
-            for (let next: string | undefined = key(from); next !== undefined; ) {
+            for (let next: string | undefined = key(from); next !== undefined;) {
               const step = index.tombstoneSome(next, end, main, deleted.length);
               deleted.push(...step.keys);
               next = step.next;

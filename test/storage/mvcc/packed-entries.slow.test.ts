@@ -70,7 +70,7 @@ describe('a pass over the leaves', () => {
     }
     const pass = (): string[] => {
       const packed: string[] = [];
-      for (let next: string | undefined = ''; next !== undefined; ) {
+      for (let next: string | undefined = ''; next !== undefined;) {
         next = tree.packIdle(next, (entries) => {
           packed.push(entries.keys[0] as string);
           return pack(entries);

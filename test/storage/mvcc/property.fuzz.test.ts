@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { finish } from '../../../src/base/steps.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
@@ -317,7 +317,7 @@ it('if only a tombstone is left, the hash of a compaction differs from the hash 
 it(`the store behaves like the model in ${SEQUENCES} sequences of writes, compactions and crashes`, async () => {
   const sequence = fc.array(command, { maxLength: COMMANDS, size: 'max' });
   await fc.assert(
-    fc.asyncProperty(sequence, async (commands) => {
+    fc.property(sequence, async (commands) => {
       const member = await Member.start();
       for (const next of commands) {
         await member.run(next);

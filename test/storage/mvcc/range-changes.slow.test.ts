@@ -11,7 +11,7 @@ const ALL = { start: '', end: undefined, from: 1, limit: 1_000_000 };
 function eventsIn(source: EventSource | undefined, from: number, perPage = 7) {
   if (source === undefined) throw new Error('the search gave up');
   const events = [];
-  for (let position = { main: from, sub: 0 }; position.main <= source.currentRevision; ) {
+  for (let position = { main: from, sub: 0 }; position.main <= source.currentRevision;) {
     const page = source.eventsFrom(position, { events: perPage, bytes: 4000 });
     if (page === undefined) throw new Error('the source is outdated');
     for (const { key, isDelete, isCreate, modRevision, keyValue } of page.events) {

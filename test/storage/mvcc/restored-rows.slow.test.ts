@@ -48,10 +48,10 @@ it.each([CHANGES, 1000, 7])('restores an index from batches of %i rows', (size) 
   }
   for (const changed of [restored, index]) {
     changed.put(keyOf(5), CHANGES + 2, 0);
-    for (let next: string | undefined = keyOf(50); next !== undefined; ) {
+    for (let next: string | undefined = keyOf(50); next !== undefined;) {
       next = changed.tombstoneSome(next, keyOf(300), CHANGES + 3, 0).next;
     }
-    for (let next: string | undefined = ''; next !== undefined; ) {
+    for (let next: string | undefined = ''; next !== undefined;) {
       next = changed.compactChunk(next, CHANGES + 3, 100).next;
     }
   }

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SnapError } from '../../../src/storage/snap/snap-error.js';
 import {
@@ -33,7 +33,7 @@ describe('the v2 store of a snapshot', () => {
     expect(decodeV2Store(encodeV2Store(MEMBERSHIP))).toEqual(MEMBERSHIP);
   });
 
-  it('preserves any membership', () => {
+  it('preserves any membership', async () => {
     const id = fc.bigInt({ min: 1n, max: (1n << 64n) - 1n });
     const urls = fc.array(fc.webUrl({ withQueryParameters: true }), { maxLength: 3 });
     const member = fc
@@ -47,7 +47,7 @@ describe('the v2 store of a snapshot', () => {
       removed: fc.uniqueArray(id, { maxLength: 5 }).map((list) => list.sort(byValue)),
       clusterVersion: fc.option(fc.constant('3.7.0'), { nil: undefined }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(membership, (value) => {
         expect(decodeV2Store(encodeV2Store(value))).toEqual(value);
       }),

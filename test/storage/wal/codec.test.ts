@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { isTorn, paddingOf } from '../../../src/storage/wal/frame.js';
@@ -59,7 +59,7 @@ describe('RecordEncoder', () => {
       maxLength: 12,
     });
     await fc.assert(
-      fc.asyncProperty(sizes, fc.nat(255), async (lengths, fill) => {
+      fc.property(sizes, fc.nat(255), async (lengths, fill) => {
         const encoder = new RecordEncoder();
         const fs = new MemoryFs();
         encoder.crcRecord();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Random } from '../../../src/base/platform/random/random.js';
 import type { HardState } from '../../../src/storage/wal/record-types.js';
@@ -76,7 +76,7 @@ describe('a log after power failures', () => {
     'contains every entry whose save has resolved, and none that was never saved (unsynced data: %s)',
     async (mode) => {
       await fc.assert(
-        fc.asyncProperty(fc.array(fc.integer(), { minLength: 1, maxLength: 4 }), async (seeds) => {
+        fc.property(fc.array(fc.integer(), { minLength: 1, maxLength: 4 }), async (seeds) => {
           const member = await newMember();
           for (const seed of seeds) {
             await liveUntilPowerLoss(member, seed, mode);

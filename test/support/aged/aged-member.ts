@@ -17,13 +17,7 @@ export type AgedServer = 'etcd-3.4' | 'etcd-3.5' | 'etcd-3.6' | 'etcd-3.7' | 'et
  * - `skipped`, `repeated`: one member of etcd that once skipped entries, or applied them twice
  */
 export type AgedShape =
-  | 'whole'
-  | 'purged'
-  | 'wal-dir'
-  | 'cluster'
-  | 'restored'
-  | 'skipped'
-  | 'repeated';
+  'whole' | 'purged' | 'wal-dir' | 'cluster' | 'restored' | 'skipped' | 'repeated';
 
 export interface AgedMember {
   readonly name: string;

@@ -55,7 +55,7 @@ export async function recutLog(directory: string): Promise<void> {
 }
 
 function* recordsOf(bytes: Buffer): Generator<ReturnType<typeof decodeRecord>> {
-  for (let at = 0; at < bytes.length && !isEndMark(bytes, at); ) {
+  for (let at = 0; at < bytes.length && !isEndMark(bytes, at);) {
     const start = at + LENGTH_FIELD_BYTES;
     const end = start + recordBytesAt(bytes, at);
     yield decodeRecord(bytes.subarray(start, end));

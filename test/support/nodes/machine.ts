@@ -94,13 +94,14 @@ export class Machine {
       log: () => log,
       until: (what, holds) =>
         until(what, () => {
-          if (child.exitCode !== null) throw new GaveUp(`${script} has ended:\n${log}`);
+          if (child.nodeChildProcess.exitCode !== null)
+            throw new GaveUp(`${script} has ended:\n${log}`);
           return holds();
         }),
       async stop(signal = 'SIGKILL') {
         child.kill(signal);
         await ended;
-        return child.exitCode ?? undefined;
+        return child.nodeChildProcess.exitCode ?? undefined;
       },
     };
     this.#services.push(service);

@@ -42,7 +42,7 @@ class Run {
   }
 
   async pass(millis: number): Promise<void> {
-    for (const end = this.clock.monotonicMillis() + millis; ; ) {
+    for (const end = this.clock.monotonicMillis() + millis; ;) {
       for (let turn = 0; turn < 20; turn++) await Promise.resolve();
       const next = Math.min(this.clock.nextDue ?? end, end);
       this.clock.advance(next - this.clock.monotonicMillis());

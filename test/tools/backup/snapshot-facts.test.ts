@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Row } from '../../../src/storage/backend/backend.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
@@ -14,7 +14,7 @@ describe('the facts of a snapshot', () => {
       bytes: fc.option(fc.nat(3000), { freq: 2 }),
     });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(change, { maxLength: 30 }),
         fc.option(fc.nat(14)),
         async (changes, compacted) => {

@@ -5,7 +5,6 @@ import { compressed } from '../../../src/tools/archives/compression.js';
 import { BackupDamage } from '../../../src/tools/archives/damage.js';
 import { unzstd } from '../../../src/tools/archives/zstd.js';
 import { frameParts } from '../../../src/tools/archives/zstd-frames.js';
-import { streamDecompressor } from '../../../src/tools/archives/zstd-library.js';
 
 const hasZstd = process.env.CI === 'true' || !spawnSync('zstd', ['--version']).error;
 const MIB = 1024 * 1024;
@@ -80,11 +79,6 @@ describe.skipIf(!hasZstd)('zstd', () => {
     expect(await unpack(Buffer.concat([short, skipped, short]), 1)).toEqual(
       Buffer.concat([SHORT, SHORT]),
     );
-  });
-
-  it('reads a short frame without the native package', async () => {
-    const parts = await (await streamDecompressor()).push(zstd(SHORT), true);
-    expect(Buffer.concat(parts)).toEqual(SHORT);
   });
 
   it('refuses a file that is cut at any byte, or has bytes after its last frame', async () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { CertificateFacts } from '../../../src/protocol/tls/certificate-facts.js';
 import type { Facts } from '../../../src/tools/doctor/facts.js';
@@ -131,7 +131,7 @@ describe('the data of the members', () => {
     expect(textOf(facts)).toContain('not confirmed: which side is right');
   });
 
-  it('never differs by positions that one log can explain', () => {
+  it('never differs by positions that one log can explain', async () => {
     const reading = fc.array(fc.nat(60), { minLength: 3, maxLength: 3 });
     const property = fc.property(
       fc.array(fc.boolean()),
@@ -145,7 +145,7 @@ describe('the data of the members', () => {
         return !positionsConflict(positionOf(readings[0]), positionOf(readings[1]));
       },
     );
-    fc.assert(property, { seed: SEED, numRuns: 1000 });
+    await fc.assert(property, { seed: SEED, numRuns: 1000 });
   });
 });
 

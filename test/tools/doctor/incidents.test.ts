@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import Doctor from '../../../src/commands/doctor.js';
 import type { Incident } from '../../../src/tools/doctor/incident.js';
@@ -108,7 +108,7 @@ describe('an incident', () => {
     },
   );
 
-  it('is never lost by adding slow requests', () => {
+  it('is never lost by adding slow requests', async () => {
     const kinds = [
       (at: number, took: string) => slowGet(at, took),
       (at: number, took: string) => line(at, 'trace[1] put', { duration: took }),
@@ -130,7 +130,7 @@ describe('an incident', () => {
       );
       return !fewer || more;
     });
-    fc.assert(property, { seed: SEED, numRuns: 200 });
+    await fc.assert(property, { seed: SEED, numRuns: 200 });
   });
 
   it.each([

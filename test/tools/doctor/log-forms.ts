@@ -3,7 +3,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
-import { Header } from 'tar/header';
+import { Header } from 'tar';
 import { examineLogs, type LogInputs } from '../../../src/tools/doctor/collect/examine-logs.js';
 import { Omissions } from '../../../src/tools/doctor/collect/omissions.js';
 import type { Facts } from '../../../src/tools/doctor/facts.js';

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import { create } from 'tar';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -499,7 +500,7 @@ describe('as an argument', () => {
   it("an archive's logs are read beside its member's data", async () => {
     const directory = await directoryWith({ 'web.log': OTHERS, 'm3.log': CRASHED });
     await (await startEtcd({ storage: { directory: join(directory, 'data') } })).stop();
-    const archiveWith = (log: string) => create({ cwd: directory }, ['data', log]).concat();
+    const archiveWith = (log: string) => buffer(create({ cwd: directory }, ['data', log]));
     expect(await doctor(await archiveWith('m3.log'))).toMatchObject({
       exitCode: 1,
       stdout: expect.stringContaining('page 7 already freed'),

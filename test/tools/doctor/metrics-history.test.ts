@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Facts } from '../../../src/tools/doctor/facts.js';
 import { reportText } from '../../../src/tools/doctor/report.js';
@@ -159,7 +159,7 @@ describe('metrics that are scraped once a minute', () => {
     expect(titlesOf(factsOf(behave))).toEqual([expect.stringContaining(title)]);
   });
 
-  it('name the same cause or none, whichever members and readings are missing', () => {
+  it('name the same cause or none, whichever members and readings are missing', async () => {
     const faults = FAULTS.map(([title, behave]) => ({ title, history: factsOf(behave).history }));
     const property = fc.property(
       fc.nat(faults.length - 1),
@@ -180,7 +180,7 @@ describe('metrics that are scraped once a minute', () => {
         expect(reportOf(facts)).not.toMatch(/undefined|NaN|Infinity|∞/);
       },
     );
-    fc.assert(property, { seed: SEED, numRuns: 150 });
+    await fc.assert(property, { seed: SEED, numRuns: 150 });
   });
 
   it('begin the report of an incident with what changed', () => {
@@ -359,7 +359,7 @@ describe('metrics that are scraped once a minute', () => {
   });
 });
 
-it('a counter keeps its sum across restarts, also if it is soon higher than before', () => {
+it('a counter keeps its sum across restarts, also if it is soon higher than before', async () => {
   const step = fc.record({ added: fc.nat(1000), hasRestarted: fc.boolean() });
   const property = fc.property(fc.array(step, { minLength: 1 }), (steps) => {
     const [times, reads, startTime] = [[0], [0], [0]];
@@ -371,7 +371,7 @@ it('a counter keeps its sum across restarts, also if it is soon higher than befo
     const span = new Span({ times, readings: { reads, startTime } }, 0, steps.length);
     expect(span.increase('reads')).toBe(steps.reduce((sum, { added }) => sum + added, 0));
   });
-  fc.assert(property, { seed: SEED });
+  await fc.assert(property, { seed: SEED });
 });
 
 it.each([

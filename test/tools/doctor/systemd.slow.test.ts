@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { readText } from '../../../src/tools/doctor/collect/settings/launch.js';
@@ -63,7 +63,10 @@ describe.skipIf(!hasSystemd)("systemd's own parser", () => {
     const root = await tempDir();
     const arbitrary = fc.tuple(OTHER_LINES, COMMAND, fc.array(DROP_IN, { maxLength: 3 }));
     const paths = new Map<string, string>();
-    for (const [before, command, dropIns] of fc.sample(arbitrary, { seed: SEED, numRuns: 200 })) {
+    for (const [before, command, dropIns] of await fc.sample(arbitrary, {
+      seed: SEED,
+      numRuns: 200,
+    })) {
       const stem = `u${paths.size}`;
       const name = `${stem}-db@x.service`;
       const text = `[Service]\n${before}ExecStart=\nExecStart=/bin/true${command}\n`;
@@ -125,7 +128,7 @@ describe.skipIf(!hasSystemd)("systemd's own parser", () => {
     );
     const start = fc.constantFrom('@=', ' @ = ', 'export @=', '#@=\n', '; @=\n');
     const ours: Record<string, string> = {};
-    const samples = fc.sample(fc.tuple(start, value), { seed: SEED, numRuns: 200 });
+    const samples = await fc.sample(fc.tuple(start, value), { seed: SEED, numRuns: 200 });
     samples.push(['@=', 'a\\  ']);
     for (const [at, parts] of samples.entries()) {
       const text = `${parts.join('').replace('@', `TRIED_${at}`)}\nTRIED_AFTER_${at}=1\n`;

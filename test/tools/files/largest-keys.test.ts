@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { LargestKeys } from '../../../src/tools/files/keys/largest-keys.js';
 
 const MAX_KEYS = 8;
 
-it('counts each key within the stated bound, and exactly while all keys fit', () => {
+it('counts each key within the stated bound, and exactly while all keys fit', async () => {
   const write = fc.tuple(fc.nat(20).map(String), fc.integer({ min: 1, max: 1000 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(write, { size: 'medium' }), (writes) => {
       const keys = new LargestKeys(
         () => ({ bytes: 0 }),

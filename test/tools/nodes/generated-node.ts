@@ -1,6 +1,6 @@
 import { symlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { stringify } from 'yaml';
 import { put } from '../../commands/recovery/node.js';
 

@@ -1,5 +1,5 @@
 import { mkdtempSync, realpathSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { FileTree } from '../../../src/base/platform/files/file-tree.js';
 import { TreeReader } from '../../../src/base/platform/files/read-tree.js';
@@ -27,7 +27,7 @@ it.skipIf(IS_WINDOWS)(
   'a backup has what a generated node needs, and a drill names whichever file is missing',
   async () => {
     const parent = realpathSync(await tempDir());
-    const property = fc.asyncProperty(nodeShapes, fc.nat(), async (shape, choice) => {
+    const property = fc.property(nodeShapes, fc.nat(), async (shape, choice) => {
       const node = new GeneratedNode(mkdtempSync(`${parent}/`), shape);
       const reader = new TreeReader(ARCHIVE_LIMITS);
       const { warnings } = await addControlPlane(reader, node.staticPods);

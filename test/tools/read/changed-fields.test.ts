@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { PlainValue } from '../../../src/base/plain-value.js';
 import { changedFields, type FieldDifference } from '../../../src/tools/read/changed-fields.js';
@@ -60,8 +60,8 @@ function applied(before: List, fields: readonly FieldDifference[]): List {
   return result;
 }
 
-it('reports changes that turn the old list into the new one', () => {
-  fc.assert(
+it('reports changes that turn the old list into the new one', async () => {
+  await fc.assert(
     fc.property(anyLists, ([before, after]) => {
       expect(applied(before, [...changedFields(before, after)])).toEqual(after);
     }),
@@ -69,8 +69,8 @@ it('reports changes that turn the old list into the new one', () => {
   );
 });
 
-it('names each value where it is, and calls an item removed only if it or its place is gone', () => {
-  fc.assert(
+it('names each value where it is, and calls an item removed only if it or its place is gone', async () => {
+  await fc.assert(
     fc.property(anyLists, (lists) => {
       for (const { path, before, after } of changedFields(...lists)) {
         const [old, current] = [0, 1].map((side) =>
@@ -90,9 +90,9 @@ it('names each value where it is, and calls an item removed only if it or its pl
   );
 });
 
-it('compares a table of slots slot by slot', () => {
+it('compares a table of slots slot by slot', async () => {
   const tables = editedLists(slot).filter(([before, after]) => before.length === after.length);
-  fc.assert(
+  await fc.assert(
     fc.property(tables, ([before, after]) => {
       const slots = before.map((old, at) => ({ path: `[${at}]`, before: old, after: after[at] }));
       expect([...changedFields(before, after)]).toEqual(
@@ -103,9 +103,9 @@ it('compares a table of slots slot by slot', () => {
   );
 });
 
-it('reports one inserted or removed item as one change', () => {
+it('reports one inserted or removed item as one change', async () => {
   const lists = fc.array(fc.oneof(word, slot, rule), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(lists, fc.nat(), (longer, at) => {
       const shorter = longer.toSpliced(at % longer.length, 1);
       expect([...changedFields(longer, shorter)]).toMatchObject([{ after: undefined }]);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { keyBytes } from '../../../src/base/bytes.js';
 import { boundsOf } from '../../../src/base/range-bounds.js';
@@ -56,7 +56,7 @@ function expectedLevel(keys: readonly string[], prefix: string): [string, number
 
 async function wholeLevel(source: KeySource, prefix: string, limit: number) {
   const entries: LevelEntry[] = [];
-  for (let from: string | undefined = ''; from !== undefined; ) {
+  for (let from: string | undefined = ''; from !== undefined;) {
     const level = await listLevel(source, { prefix, from, limit });
     entries.push(...level.entries);
     from = level.next;
@@ -81,7 +81,7 @@ describe('a listing and a search', () => {
     const anyKeys = fc.array(anyKey, { maxLength: 120, size: 'max' });
     const anyPrefix = fc.constantFrom('', '/', 'a', 'a/', '\xff');
     await fc.assert(
-      fc.asyncProperty(anyKeys, anyPrefix, fc.integer({ min: 1, max: 50 }), async (...input) => {
+      fc.property(anyKeys, anyPrefix, fc.integer({ min: 1, max: 50 }), async (...input) => {
         const [all, prefix, limit] = input;
         const { keys, source } = clusterOf(all);
         const entries = await wholeLevel(source, prefix, limit);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ALL_KEYS, keyPages, prefixRange } from '../../../src/tools/sources/source.js';
 import { anyHistory, World } from './world.js';
@@ -7,7 +7,7 @@ const latin1 = (bytes: Buffer): string => bytes.toString('latin1');
 
 it('reads the same keys, counts and changes as the model, for any history', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       anyHistory,
       fc.constantFrom('', 'p', 'p/', 'p/\u00ff', '\u00ff'),
       fc.nat(),

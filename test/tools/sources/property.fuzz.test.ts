@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { encodeRecord } from '../../../src/cli/output/key-records.js';
 import {
@@ -54,7 +54,7 @@ const OPTIONS = { numRuns: HISTORIES, seed: SEED };
 
 it('history shows every change that no compaction has removed, with its previous value', async () => {
   await fc.assert(
-    fc.asyncProperty(anyHistory, anyPrefix, async (steps, prefix) => {
+    fc.property(anyHistory, anyPrefix, async (steps, prefix) => {
       const world = await World.play(steps);
       const source = await world.source();
       const revisions = await source.revisions();
@@ -88,7 +88,7 @@ it('history shows every change that no compaction has removed, with its previous
 
 it('diff finds the keys that differ between two revisions and between two clusters', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       anyHistory,
       anyHistory,
       anyPrefix,
@@ -128,7 +128,7 @@ it('diff finds the keys that differ between two revisions and between two cluste
 
 it('undelete restores deleted keys and optionally reverts changed keys, but skips keys that other clients write meanwhile', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       anyHistory,
       anyHistory,
       anyPrefix,
@@ -170,7 +170,7 @@ it('undelete restores deleted keys and optionally reverts changed keys, but skip
 
 it('import writes only keys that nobody has changed since the file was created, even when the import is repeated', async () => {
   await fc.assert(
-    fc.asyncProperty(anyHistory, anyHistory, fc.nat(), async (steps, meanwhile, pick) => {
+    fc.property(anyHistory, anyHistory, fc.nat(), async (steps, meanwhile, pick) => {
       const world = await World.play(steps);
       const saved = [...stateAt(world, readable(world, pick), '').values()];
       const lines = saved.map((keyValue, index) =>

@@ -77,7 +77,7 @@ describe.each([
     const prefix = keyBytes(keys[0]?.replace(/[^/]*$/, '').slice(0, 5) ?? '');
     const whole = prefixRange(prefix);
     const probe = new RangeProbe(source, whole);
-    for (let range = whole; ; ) {
+    for (let range = whole; ;) {
       const limit = 1 + random.integer(300);
       const { keyValues, rest } = await probe.page({ range, limit });
       const from = firstIndex(keys, (key) => key >= keyText(range.key));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { finish } from '../../../src/base/steps.js';
 import type { Client } from '../../../src/client/client.js';
 import { requestOf } from '../../../src/client/request-fields.js';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { errnoError } from '../../../src/base/platform/errno.js';
 import type { Fs } from '../../../src/base/platform/files/fs.js';
@@ -66,7 +66,7 @@ describe('a sound log', () => {
     const step = fc.record({ back: fc.nat(5), count: fc.integer({ min: 1, max: 4 }) });
     const steps = fc.array(step, { maxLength: 25 });
     await fc.assert(
-      fc.asyncProperty(steps, fc.nat(12), async (steps, start) => {
+      fc.property(steps, fc.nat(12), async (steps, start) => {
         const fs = new MemoryFs();
         const writer = await createWriter(fs, { segmentBytes: 400 });
         let last = 0;
@@ -179,7 +179,7 @@ describe('a damaged log', () => {
       bit: fc.nat(7),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(fault, { minLength: 1, maxLength: 2 }), async (faults) => {
+      fc.property(fc.array(fault, { minLength: 1, maxLength: 2 }), async (faults) => {
         const { fs, paths } = await disk(COUNT, 2000);
         // Nothing in a log shows that its first or last file is gone.
         const inner = paths.slice(1, -1);

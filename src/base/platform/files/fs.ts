@@ -55,8 +55,7 @@ export interface FileAccess {
 
 /** Result of {@link Fs.placeOf}. `access` is that of the regular file at `path`, if there is one. */
 export type FilePlace =
-  | { readonly path: string; readonly access?: FileAccess }
-  | { openStream(): Promise<FileHandle> };
+  { readonly path: string; readonly access?: FileAccess } | { openStream(): Promise<FileHandle> };
 
 /** An open file. Offsets and lengths are in bytes. All methods reject with an `ErrnoException`. */
 export interface FileHandle {

@@ -40,7 +40,7 @@ export class MemoryFile {
 
 export function copyRange(pages: Pages, start: number, end: number): Buffer {
   const result = Buffer.alloc(end - start);
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const page = Math.floor(at / PAGE_SIZE);
     const offset = at - page * PAGE_SIZE;
     const count = Math.min(PAGE_SIZE - offset, end - at);
@@ -51,7 +51,7 @@ export function copyRange(pages: Pages, start: number, end: number): Buffer {
 }
 
 export function storeRange(pages: Pages, start: number, bytes: Uint8Array): void {
-  for (let done = 0; done < bytes.length; ) {
+  for (let done = 0; done < bytes.length;) {
     const page = Math.floor((start + done) / PAGE_SIZE);
     const offset = start + done - page * PAGE_SIZE;
     const count = Math.min(PAGE_SIZE - offset, bytes.length - done);

@@ -62,7 +62,7 @@ export async function* readStream(path: string): AsyncGenerator<Buffer> {
   const end = path === '-' ? STDIN : await followLinks(path);
   const descriptor = typeof end === 'number' ? end : await promisify(fs.open)(path, 'r');
   try {
-    for (let isAtEnd = false; !isAtEnd; ) {
+    for (let isAtEnd = false; !isAtEnd;) {
       const chunk = Buffer.allocUnsafe(READ_BYTES);
       let filled = 0;
       while (filled < chunk.length && !isAtEnd) {
@@ -186,7 +186,7 @@ class Stream implements FileHandle {
   async write(buffers: readonly Uint8Array[], position: number): Promise<void> {
     if (position !== this.#written) throw errnoError('ESPIPE', 'write', this.path);
     const bytes = Buffer.concat(buffers);
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       at += await transfer(this.path, (done) =>
         fs.write(this.#descriptor, bytes, at, bytes.length - at, null, done),
       );

@@ -51,7 +51,7 @@ export class Spool {
         unlinkSync(this.#path);
       }
       // By position, because a write that has failed may have left a part of its block.
-      for (let at = 0; at < block.length; )
+      for (let at = 0; at < block.length;)
         at += writeSync(this.#descriptor, block, at, block.length - at, this.#fileBytes + at);
       this.#fileBytes += block.length;
       return this.#descriptor;

@@ -28,11 +28,8 @@ export async function watchInteractively(
 ): Promise<never> {
   const reader = new LineReader(utf8Stream(terminal.stdin));
   // The watches run in the background. When one fails, it calls `fail`, which ends the wait for the
-  // next line below. (Node 20 has no Promise.withResolvers for this.)
-  let fail: (error: unknown) => void = () => undefined;
-  const failed = new Promise<never>((_resolve, reject) => {
-    fail = reject;
-  });
+  // next line below.
+  const { promise: failed, reject: fail } = Promise.withResolvers<never>();
   for (;;) {
     const line = await Promise.race([reader.readLine(), failed]);
     if (line === undefined) {

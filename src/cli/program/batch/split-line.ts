@@ -84,7 +84,7 @@ export function splitLine(text: string): string[] {
   const line = text.replace(/\r$/, '');
   const words: string[] = [];
   const bareWords: string[] = [];
-  for (let at = 0; at < line.length; ) {
+  for (let at = 0; at < line.length;) {
     const character = line.charAt(at);
     if (character === '#' || character === '\r') {
       // A file whose lines end with a lone CR would be read as one command, or as one comment.

@@ -105,7 +105,7 @@ async function keysFrom(client: Client, prefix: Buffer, parts: number): Promise<
   const found: Buffer[] = [];
   const rangeEnd = prefixEnd(prefix);
   let key: Buffer = prefix.length === 0 ? Buffer.of(0) : prefix;
-  for (let more = true; more && found.length < MAX_KEYS; ) {
+  for (let more = true; more && found.length < MAX_KEYS;) {
     const request = { key, rangeEnd, keysOnly: true, serializable: true, limit: PAGE_KEYS };
     const response = await client.kv.range(request);
     for (const { key: stored } of response.kvs) {

@@ -93,7 +93,7 @@ interface CrumbsProps {
 export function Crumbs({ overview, prefix, linkOf }: CrumbsProps) {
   const { prefix: root, separator } = overview;
   const prefixes = [root];
-  for (let end = root.length; end < prefix.length; ) {
+  for (let end = root.length; end < prefix.length;) {
     const found = prefix.indexOf(separator, end + 1);
     end = found < 0 ? prefix.length : found + separator.length;
     prefixes.push(prefix.slice(0, end));

@@ -61,7 +61,7 @@ export class RowComparison {
   /** Takes the next rows of side 0. `undefined` stands for their end. */
   async take(rows: readonly (Row | undefined)[]): Promise<void> {
     for (const row of rows) {
-      for (let order = 1; order > 0; ) {
+      for (let order = 1; order > 0;) {
         while (this.#at === this.#batch?.length) {
           [this.#batch, this.#at] = [(await this.#batches?.next())?.value, 0];
         }

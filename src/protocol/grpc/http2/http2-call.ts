@@ -251,7 +251,7 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
   /** Like {@link sendMessage}, for several messages with prefixes. */
   protected sendFramedMessages({ bytes, count }: FramedMessages): boolean {
     if (this.#compressor !== undefined || bytes.length > this.environment.maxSendBytes) {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const start = at + MESSAGE_PREFIX_BYTES;
         at = start + bytes.readUInt32BE(at + 1);
         if (!this.sendMessage(bytes.subarray(start, at))) return false;
@@ -374,7 +374,7 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
     this.#assembler ??= new MessageAssembler(this.#rules());
     const assembler = this.#assembler;
     const { connection } = this;
-    for (let position = start; position < end && this.isListening; ) {
+    for (let position = start; position < end && this.isListening;) {
       const before = assembler.heldBytes;
       position = assembler.push(bytes, position, end);
       connection.heldBytes += assembler.heldBytes - before;

@@ -183,7 +183,7 @@ export function readRecords(batch: ArrayBuffer, receiver: RecordReceiver): void 
   const words = new Uint32Array(batch, 0, batch.byteLength >>> 2);
   const bytes = Buffer.from(batch);
   const last = words[0] ?? 0;
-  for (let at = START_BYTES; at < last; ) {
+  for (let at = START_BYTES; at < last;) {
     const word = at >>> 2;
     const kind = words[word] as number;
     const start = at + HEAD_BYTES;

@@ -3,16 +3,7 @@ import { quoteGo } from '../../../base/go-format.js';
 import { JsonError } from './json-error.js';
 
 export type TokenKind =
-  | '{'
-  | '}'
-  | '['
-  | ']'
-  | 'string'
-  | 'number'
-  | 'true'
-  | 'false'
-  | 'null'
-  | 'end';
+  '{' | '}' | '[' | ']' | 'string' | 'number' | 'true' | 'false' | 'null' | 'end';
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
@@ -148,7 +139,7 @@ export class JsonTokens {
     const from = this.start + 1;
     if (this.#backslash < from) this.#backslash = this.#find(BACKSLASH, from);
     let quote = this.#find(QUOTE, from);
-    for (let at = this.#backslash; at < quote; ) {
+    for (let at = this.#backslash; at < quote;) {
       // Skip the backslash and the character after it, which may be a quotation mark.
       at += 2;
       if (quote < at) quote = this.#find(QUOTE, at);
@@ -172,7 +163,7 @@ export class JsonTokens {
       bytes.toString('latin1', at, at + 2) === '\\u'
         ? Number.parseInt(bytes.toString('latin1', at + 2, at + ESCAPE_LENGTH), 16)
         : -1;
-    for (let at = this.start + 1; at < this.#end; ) {
+    for (let at = this.start + 1; at < this.#end;) {
       const code = codeAt(at);
       const after = at + ESCAPE_LENGTH;
       if (isHighSurrogate(code) && isLowSurrogate(codeAt(after))) {

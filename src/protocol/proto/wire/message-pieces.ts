@@ -95,7 +95,7 @@ export class MessagePieces {
   }
 
   #copy(bytes: Buffer): void {
-    for (let start = 0; start < bytes.length; ) {
+    for (let start = 0; start < bytes.length;) {
       this.#reserve(1);
       const part = bytes.subarray(start, start + this.#block.length - this.#end);
       this.#block.set(part, this.#end);

@@ -6,7 +6,6 @@ import type { Clock } from '../../../base/platform/time/clock.js';
 import { remoteAddressOf } from '../../net/address.js';
 import { handshakeErrorText, isCertificateAlert } from '../go-tls-errors.js';
 import type { UsableKeyPair } from '../key-pair.js';
-import { recordHandshake, UNCOMPRESSED_CERTIFICATES } from '../presented-certificates.js';
 import { RefusalAlert } from '../tls-alert.js';
 import { ciphersForGoKeys } from '../tls-ciphers.js';
 import { formatIp } from '../x509/ip-address.js';
@@ -119,7 +118,6 @@ export class TlsAcceptor {
       // that clients do present.
       rejectUnauthorized: isMutual,
     });
-    if (isMutual) recordHandshake(socket, 'client', raw);
     const alert = isMutual ? new RefusalAlert(socket, raw, 'server') : undefined;
     let isOver = false;
     const end = (reason: string): boolean => {
@@ -239,7 +237,7 @@ function createContext(
       ? {}
       : {
           ca: clientAuthorities.pem,
-          secureOptions: constants.SSL_OP_NO_TICKET + UNCOMPRESSED_CERTIFICATES,
+          secureOptions: constants.SSL_OP_NO_TICKET,
         }),
   });
 }

@@ -21,13 +21,7 @@ const ANY_PURPOSE = '2.5.29.37.0';
 
 /** The reason why a certificate is not accepted, in machine-readable form. */
 export type CertificateFault =
-  | 'unknown-authority'
-  | 'self-signed'
-  | 'expired'
-  | 'not-yet-valid'
-  | 'host'
-  | 'purpose'
-  | 'other';
+  'unknown-authority' | 'self-signed' | 'expired' | 'not-yet-valid' | 'host' | 'purpose' | 'other';
 
 /** Thrown if a certificate is not accepted. The message is the same as in Go's crypto/tls. */
 export class CertificateError extends Error {

@@ -73,7 +73,7 @@ export class LongReads {
    */
   async run(context: CallContext, read: LongRead): Promise<LargeMessage> {
     const account = accountOf(context);
-    for (let isAlone = false; ; ) {
+    for (let isAlone = false; ;) {
       const share = await this.#memory.begin(account, context.signal, isAlone);
       // The first step needs a turn, too, because many reads may get their memory at once.
       const end = await this.turns.stretch(account);

@@ -1,6 +1,5 @@
 import { buffer } from 'node:stream/consumers';
-import { Header } from 'tar/header';
-import { Pax } from 'tar/pax';
+import { Header, Pax } from 'tar/core/raw';
 import { oneByOne, sha256Of } from '../../../base/chunks.js';
 import { errorMessage } from '../../../base/errors.js';
 import { FileTree, type TreeEntry } from '../../../base/platform/files/file-tree.js';
@@ -47,7 +46,15 @@ export async function storeArchive(
   return { ...facts, checksum, file };
 }
 
-function blocksOf({ path, kind, content, uid, gid, mode, modifiedMillis }: TreeEntry): Buffer[] {
+function blocksOf({
+  path,
+  kind,
+  content,
+  uid,
+  gid,
+  mode,
+  modifiedMillis,
+}: TreeEntry): Uint8Array[] {
   const body = kind === 'file' ? content : Buffer.alloc(0);
   const fields = {
     path: path.slice(1) + (kind === 'directory' ? '/' : ''),

@@ -200,7 +200,7 @@ async function checkHash({ file, growth }: Download): Promise<void> {
  */
 async function* blocksOf({ file, growth }: Download): AsyncGenerator<Uint8Array> {
   const memory = Buffer.allocUnsafeSlow(BLOCK_BYTES);
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const end = await growth.reach(at + BLOCK_BYTES);
     if (end === at) return;
     const block = await file.handle.read(at, end - at, memory);

@@ -233,7 +233,7 @@ export class ChainRows {
     const { file, blocks } = this;
     const mayHaveRow = (block: Block): boolean =>
       mayHaveUnreadRow(block, revision, this.#search?.has(key)) && !isSettledByIndex(block, key);
-    for (let blocksRead = 0; ; ) {
+    for (let blocksRead = 0; ;) {
       const unread = blocks.findLast(mayHaveRow);
       const { last, next } = file.around(key, revision);
       const found = last === undefined ? undefined : file.read(last);

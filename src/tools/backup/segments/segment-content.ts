@@ -198,7 +198,7 @@ export function visitKeyRows(
     }
     return;
   }
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const keyAt = at + RECORD_HEADER_BYTES;
     const valueAt = keyAt + (body[at + 1] as number);
     const end = valueAt + body.readUInt32BE(at + 2);
@@ -216,7 +216,7 @@ export function visitTimes(
   visit: (revision: number, time: TimeRecord) => void,
 ): void {
   let time: TimeRecord | undefined;
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const keyAt = at + RECORD_HEADER_BYTES;
     const valueAt = keyAt + (body[at + 1] as number);
     if (body[at] === Kind.time) time = timeRecordAt(body, valueAt);
@@ -231,7 +231,7 @@ function timeRecordAt(body: Buffer, at: number): TimeRecord {
 
 /** Decodes whole records. */
 export function* segmentRecords(body: Buffer): Generator<SegmentRecord> {
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const keyAt = at + RECORD_HEADER_BYTES;
     const valueAt = keyAt + body.readUInt8(at + 1);
     const end = valueAt + body.readUInt32BE(at + 2);

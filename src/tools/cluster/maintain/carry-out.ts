@@ -127,7 +127,7 @@ class Worker {
       if (!isEtcdError(error, 'Compacted')) throw error;
     });
     // Only the member that answered has finished compacting, so wait for the other members.
-    for (let before = await this.#usedBytes(); ; ) {
+    for (let before = await this.#usedBytes(); ;) {
       await this.#pause(COMPACTION_LOOK_MILLIS);
       const now = await this.#usedBytes();
       const isOver = before.every(

@@ -135,7 +135,7 @@ export class ResumableMirror {
       (await this.#leases?.suspectAll(revision)) === false;
     if (!this.#mustCompare) this.#notify(`resuming after revision ${revision} of the source`);
     this.#keepLeases().catch(this.#options.abort);
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       try {
         if (this.#mustCompare) await this.#compare();
         await this.#restoreLostKeys();

@@ -19,7 +19,7 @@ export async function* listPages(file: BboltFile): AsyncGenerator<ListedPage> {
   const isFree = await freePages(file);
   yield { id: 0, kind: 'meta', items: 0, overflow: 0 };
   yield { id: 1, kind: 'meta', items: 0, overflow: 0 };
-  for (let id = 2; id < file.pageCount; ) {
+  for (let id = 2; id < file.pageCount;) {
     if (isFree(id)) {
       yield { id: id++, kind: 'free', items: 0, overflow: 0 };
       continue;

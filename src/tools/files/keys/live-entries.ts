@@ -57,7 +57,7 @@ async function hashesOf(index: FileIndex): Promise<Buffer> {
 }
 
 async function* pagesOf(index: FileIndex, keysOnly: boolean): AsyncGenerator<IndexPage> {
-  for (let { bounds } = LATEST; ; ) {
+  for (let { bounds } = LATEST; ;) {
     const page = await index.page({ ...LATEST, ...PAGE, bounds, keysOnly });
     yield page;
     if (page.next === undefined) return;

@@ -182,7 +182,7 @@ class KeyTable {
     this.#slots.fill(0);
     this.used = 0;
     this.bytes = 0;
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       const length = this.#words[at / 4] as number;
       const state = this.#words[at / 4 + 1] as number;
       const start = at + HEADER_BYTES;

@@ -14,7 +14,7 @@ import { memberStatus } from './member-status.js';
 import { scanSnapshot } from './scan-snapshot.js';
 import type { SnapshotStatus, SnapshotStatusOptions, SnapshotSummary } from './snapshot-summary.js';
 
-export type { SnapshotStatus, SnapshotStatusOptions, SnapshotSummary };
+export type { SnapshotStatusOptions, SnapshotSummary };
 export { BboltError, SnapshotChecksumError };
 
 /** Converts a status to the form that etcd releases before 3.6 print. */

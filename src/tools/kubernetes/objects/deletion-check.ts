@@ -87,7 +87,7 @@ export async function refusedDeletions(
   const refused = new Map<StoredObject, string>();
   // An object that stays may use others, which must then stay too. So repeat until a round refuses
   // nothing new.
-  for (let count = -1; count < refused.size; ) {
+  for (let count = -1; count < refused.size;) {
     count = refused.size;
     for (const object of objects.filter((one) => !refused.has(one))) {
       const reason = await check.obstacleOf(object);

@@ -149,7 +149,7 @@ export class BucketStore implements BackupStore, ClaimFiles {
     const { prefix } = this.#location;
     const entries: StoreEntry[] = [];
     const tokens = new Set<string>();
-    for (let token: string | undefined; ; ) {
+    for (let token: string | undefined; ;) {
       const page = await this.#page(prefix, token);
       entries.push(...entriesOf(page, prefix));
       token = page.next || undefined;

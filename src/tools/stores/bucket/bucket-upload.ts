@@ -45,7 +45,7 @@ export class BucketUpload implements UnpublishedFile {
   }
 
   async write(chunk: Uint8Array): Promise<void> {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (this.#part.size === PART_BYTES) await this.#startPart();
       const fitting = chunk.subarray(at, at + PART_BYTES - this.#part.size);
       this.#part.bytes.set(fitting, this.#part.size);

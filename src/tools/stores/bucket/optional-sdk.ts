@@ -13,10 +13,10 @@ interface Sdks {
   '@googleapis/storage': typeof import('@googleapis/storage');
 }
 
-/** The tested releases, as in package.json. Later ones of Azure's do not run on Node.js 20. */
+/** The tested releases, as in package.json. */
 export const SDK_VERSIONS: Readonly<Record<keyof Sdks, string>> = {
-  '@azure/identity': '4.13.1',
-  '@azure/storage-blob': '12.32.0',
+  '@azure/identity': '4.14.1',
+  '@azure/storage-blob': '12.35.0',
   '@googleapis/storage': '21.2.0',
 };
 

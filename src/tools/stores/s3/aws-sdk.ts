@@ -1,7 +1,6 @@
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { isErrno } from '../../../base/platform/errno.js';
-import { nodeEnvironment } from '../../../base/platform/process/node-environment.js';
 import { workerProgram } from '../../../base/platform/process/worker-program.js';
 import type * as awsPackages from './aws-packages.js';
 
@@ -19,9 +18,6 @@ let loaded: Sdk | undefined;
  * uses etcdkit as a library.
  */
 export function loadSdk(): Sdk {
-  // Without this variable, the SDK prints a notice about the versions of Node.js that its later
-  // releases support.
-  Object.assign(nodeEnvironment, { AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true' });
   loaded ??= findSdk();
   return loaded;
 }

@@ -140,7 +140,7 @@ function profileSource(profiles: AwsProfiles, options: SourceOptions): Source {
 /** Whether the profile, or one that it takes its credentials from, names the metadata service. */
 function leadsToInstanceRole({ name, sections }: AwsProfiles): boolean {
   const seen = new Set<Profile>();
-  for (let at = sections[name]; at !== undefined && !seen.has(at); ) {
+  for (let at = sections[name]; at !== undefined && !seen.has(at);) {
     if (at.credential_source === 'Ec2InstanceMetadata') return true;
     seen.add(at);
     at = at.source_profile === undefined ? undefined : sections[at.source_profile];

@@ -33,13 +33,7 @@ export interface Row {
 export const isDryRun = ({ line }: Row): boolean => line.includes('--dry-run');
 
 export type Place =
-  | 'output'
-  | 'files'
-  | 'temporary files'
-  | 'arguments'
-  | 'WAL'
-  | 'other cluster'
-  | 'bucket';
+  'output' | 'files' | 'temporary files' | 'arguments' | 'WAL' | 'other cluster' | 'bucket';
 
 /** Where a secret may appear. A dry run may put none anywhere. Each command must use its permit. */
 export const MAY_APPEAR: readonly (readonly [SecretName, Place, why: string, commands: string])[] =

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import net from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import {
@@ -71,8 +71,8 @@ const name = fc.constantFrom('a', 'token', 'grpc-timeout', ':path', 'x'.repeat(2
 const step = fc.record({ name, value: latin1, choice: fc.integer({ min: 0, max: 3 }) });
 
 describe('HeaderDecoder', () => {
-  it('reads literals and references, even after evictions and changes of the table size', () => {
-    fc.assert(
+  it('reads literals and references, even after evictions and changes of the table size', async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.tuple(fc.array(step, { maxLength: 8 }), fc.option(fc.integer({ min: 0, max: 4096 }))),
@@ -93,8 +93,8 @@ describe('HeaderDecoder', () => {
     );
   });
 
-  it('decodes arbitrary bytes or throws one of its own errors', () => {
-    fc.assert(
+  it('decodes arbitrary bytes or throws one of its own errors', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (octets) => {
         const decoder = new HeaderDecoder(1000);
         try {
@@ -164,7 +164,7 @@ describe('headers as nghttp2 encodes them', () => {
         Buffer.from(bytes.map((b) => (b < 33 || b === 127 ? 65 : b))).toString('latin1'),
       );
     await fc.assert(
-      fc.asyncProperty(fc.array(value, { minLength: 1, maxLength: 6 }), async (values) => {
+      fc.property(fc.array(value, { minLength: 1, maxLength: 6 }), async (values) => {
         const fields = Object.fromEntries(values.map((text, i) => [`field-${i}`, text]));
         const request = session.request({
           ':method': 'POST',

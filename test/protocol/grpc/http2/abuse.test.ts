@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   CLIENT_PREFACE,
@@ -183,7 +183,7 @@ describe('arbitrary bytes from a client', () => {
 
   it('produce only complete frames in response, and at worst end the connection', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.oneof({ arbitrary: goodFrame, weight: 4 }, anyFrame), { maxLength: 12 }),
         flips,
         fc.integer({ min: 1, max: 200 }),

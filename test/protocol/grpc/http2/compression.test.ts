@@ -63,7 +63,7 @@ function exchange(port: number, path: string, messages: readonly Buffer[]): Prom
 
 function readMessages(bytes: Buffer): Response['messages'] {
   const messages: Response['messages'] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 5 + bytes.readUInt32BE(at + 1);
     const isCompressed = bytes[at] === 1;
     const content = bytes.subarray(at + 5, end);

@@ -99,7 +99,7 @@ function* said(): Generator<Buffer> {
 async function sayAll(client: RawPeer): Promise<void> {
   const random = seededRandom(13);
   const bytes = Buffer.concat([...said()]);
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = random.integer(LONGEST_CHUNKS[random.integer(LONGEST_CHUNKS.length)] ?? 1);
     const chunk = Buffer.from(bytes.subarray(at, at + 1 + length));
     at += chunk.length;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DecodeError } from '../../../../src/protocol/proto/decode-error.js';
 import { KeyValue } from '../../../../src/protocol/proto/gen/mvccpb/kv.js';
@@ -21,8 +21,8 @@ import { keyValue } from '../support/messages.js';
 const ACCESSORS = [keyOf, createRevisionOf, versionOf, valueBytesOf, leaseOf, withoutValue];
 
 describe('KeyValue', () => {
-  it('has the same encoding as with the generated codec, and its fields can be read individually', () => {
-    fc.assert(
+  it('has the same encoding as with the generated codec, and its fields can be read individually', async () => {
+    await fc.assert(
       fc.property(keyValue, (message) => {
         const encoded = encodeKeyValue(message);
         expect(encoded.toString('hex')).toBe(KeyValue.encode(message).finish().toString('hex'));
@@ -42,8 +42,8 @@ describe('KeyValue', () => {
     );
   });
 
-  it('contains only the necessary fields for a tombstone and for a delete event', () => {
-    fc.assert(
+  it('contains only the necessary fields for a tombstone and for a delete event', async () => {
+    await fc.assert(
       fc.property(keyValue, ({ key, modRevision }) => {
         const encode = (fields: Partial<KeyValue>): Buffer =>
           KeyValue.encode(KeyValue.create(fields)).finish();
@@ -64,8 +64,8 @@ describe('KeyValue', () => {
     expect(keyOf(encoded).buffer).toBe(encoded.buffer);
   });
 
-  it('plainKeyLength finds the key of every message that has the usual form', () => {
-    fc.assert(
+  it('plainKeyLength finds the key of every message that has the usual form', async () => {
+    await fc.assert(
       fc.property(keyValue, fc.uint8Array({ maxLength: 12 }), (message, after) => {
         const encoded = encodeKeyValue(message);
         const bytes = Buffer.concat([Buffer.from([0x0a, 0x01]), encoded, after]);
@@ -77,9 +77,9 @@ describe('KeyValue', () => {
     );
   });
 
-  it('plainKeyLength never finds a key that keyOfChecked would not return', () => {
+  it('plainKeyLength never finds a key that keyOfChecked would not return', async () => {
     const damage = fc.record({ at: fc.nat(), byte: fc.nat(255), cut: fc.nat(3) });
-    fc.assert(
+    await fc.assert(
       fc.property(keyValue, damage, fc.uint8Array({ maxLength: 12 }), (message, harm, after) => {
         const encoded = encodeKeyValue(message);
         if (encoded.length === 0) return;
@@ -94,8 +94,8 @@ describe('KeyValue', () => {
     );
   });
 
-  it('throws only DecodeError for malformed bytes', () => {
-    fc.assert(
+  it('throws only DecodeError for malformed bytes', async () => {
+    await fc.assert(
       fc.property(keyValue, (message) => {
         for (const accessor of ACCESSORS) {
           expectOnlyDecodeErrors(encodeKeyValue(message), accessor);

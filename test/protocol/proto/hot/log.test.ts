@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DecodeError } from '../../../../src/protocol/proto/decode-error.js';
 import { Request } from '../../../../src/protocol/proto/gen/etcdserverpb/etcdserver.js';
@@ -34,8 +34,8 @@ describe('raftpb.Entry', () => {
     data: bytes,
   });
 
-  it('is encoded with the same fields as in etcd 3.7', () => {
-    fc.assert(
+  it('is encoded with the same fields as in etcd 3.7', async () => {
+    await fc.assert(
       fc.property(entry, fc.nat(9), (fields, room) => {
         const { type, term, index, data } = fields;
         const expected = Entry.encode(
@@ -67,8 +67,8 @@ describe('raftpb.Entry', () => {
     expect(decodeEntry(Buffer.from('0801100218032200', 'hex')).type).toBe(1);
   });
 
-  it('throws only DecodeError for malformed bytes', () => {
-    fc.assert(
+  it('throws only DecodeError for malformed bytes', async () => {
+    await fc.assert(
       fc.property(entry, (fields) => expectOnlyDecodeErrors(encodeEntry(fields), decodeEntry)),
       { numRuns: 30 },
     );
@@ -85,8 +85,8 @@ describe('walpb.Record', () => {
     data: bytes,
   });
 
-  it('is decoded as by the generated codec', () => {
-    fc.assert(
+  it('is decoded as by the generated codec', async () => {
+    await fc.assert(
       fc.property(record, ({ type, crc, data }) => {
         const encoded = Record.encode(
           Record.create({ type, crc, data: data.length === 0 ? undefined : data }),
@@ -101,8 +101,8 @@ describe('walpb.Record', () => {
 describe('InternalRaftRequest', () => {
   const header = fc.record({ id: uint64, username: text, authRevision: safeNumber });
 
-  it('has the same encoding as with the generated codec', () => {
-    fc.assert(
+  it('has the same encoding as with the generated codec', async () => {
+    await fc.assert(
       fc.property(header, putRequest, text, ({ id, username, authRevision }, put, name) => {
         const encodedHeader = { id, username, authRevision };
         const generatedHeader = { ID: id, username, authRevision };
@@ -147,7 +147,7 @@ describe('InternalRaftRequest', () => {
     expect(decodeInternalRaftRequest(encode({}))).toMatchObject({ id: 0n, kind: undefined });
   });
 
-  it('rejects every plain v2 request', () => {
+  it('rejects every plain v2 request', async () => {
     const v2 = fc.record({
       ID: uint64,
       Method: fc.constantFrom('PUT', 'SYNC', 'GET', 'QGET', 'POST', 'DELETE', ''),
@@ -165,7 +165,7 @@ describe('InternalRaftRequest', () => {
       Time: uint64.map((value) => BigInt.asIntN(64, value)),
       Stream: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(v2, (request) => {
         const encoded = Request.encode(request).finish();
         expect(Request.decode(encoded)).toMatchObject(request);
@@ -174,8 +174,8 @@ describe('InternalRaftRequest', () => {
     );
   });
 
-  it('throws only DecodeError for malformed bytes', () => {
-    fc.assert(
+  it('throws only DecodeError for malformed bytes', async () => {
+    await fc.assert(
       fc.property(header, putRequest, (fields, put) => {
         const encoded = encodeInternalRequest(fields, 'put', PutRequest.encode(put).finish());
         expectOnlyDecodeErrors(encoded, decodeInternalRaftRequest);
@@ -198,8 +198,8 @@ describe('a proposal', () => {
     expect(compare.bytes).toEqual(fromHex('0a031a016b'));
   });
 
-  it('is otherwise logged unchanged, including unknown fields', () => {
-    fc.assert(
+  it('is otherwise logged unchanged, including unknown fields', async () => {
+    await fc.assert(
       fc.property(putRequest, (put) => {
         const sent = Buffer.concat([PutRequest.encode(put).finish(), fromHex('f80105')]);
         const proposal = decodeProposal(PutRequest, sent);

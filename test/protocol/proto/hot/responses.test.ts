@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import * as rpc from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { Event, KeyValue } from '../../../../src/protocol/proto/gen/mvccpb/kv.js';
@@ -29,8 +29,8 @@ const encodedKeyValue = (keyValue: KeyValue): Buffer => KeyValue.encode(keyValue
 const hex = (bytes: Buffer): string => bytes.toString('hex');
 
 describe('the hand-written encoders return the same bytes as the generated ones', () => {
-  it('header', () => {
-    fc.assert(
+  it('header', async () => {
+    await fc.assert(
       fc.property(arbitrary.header, arbitrary.header, (first, second) => {
         const encoder = new ResponseHeaderEncoder(first.clusterId, first.memberId);
         for (const { revision, raftTerm } of [first, second, second, first]) {
@@ -45,8 +45,8 @@ describe('the hand-written encoders return the same bytes as the generated ones'
     );
   });
 
-  it('range', () => {
-    fc.assert(
+  it('range', async () => {
+    await fc.assert(
       fc.property(arbitrary.rangeResponse, (response) => {
         const { header, kvs, more, count } = response;
         const actual = encodeRangeResponse(
@@ -65,8 +65,8 @@ describe('the hand-written encoders return the same bytes as the generated ones'
     );
   });
 
-  it('put', () => {
-    fc.assert(
+  it('put', async () => {
+    await fc.assert(
       fc.property(arbitrary.putResponse, (response) => {
         const { header, prevKv } = response;
         const previous = prevKv === undefined ? undefined : encodedKeyValue(prevKv);
@@ -77,8 +77,8 @@ describe('the hand-written encoders return the same bytes as the generated ones'
     );
   });
 
-  it('delete range', () => {
-    fc.assert(
+  it('delete range', async () => {
+    await fc.assert(
       fc.property(arbitrary.deleteRangeResponse, (response) => {
         const { header, deleted, prevKvs } = response;
         const actual = encodeDeleteRangeResponse(
@@ -91,7 +91,7 @@ describe('the hand-written encoders return the same bytes as the generated ones'
     );
   });
 
-  it('transaction', () => {
+  it('transaction', async () => {
     type Operation = NonNullable<rpc.ResponseOp['response']>;
     const operation: fc.Arbitrary<Operation> = fc.oneof(
       arbitrary.rangeResponse.map((value) => ({ $case: 'responseRange' as const, value })),
@@ -120,7 +120,7 @@ describe('the hand-written encoders return the same bytes as the generated ones'
           return { kind: 'txn', bytes: rpc.TxnResponse.encode(response.value).finish() };
       }
     };
-    fc.assert(
+    await fc.assert(
       fc.property(
         arbitrary.header,
         fc.boolean(),
@@ -141,8 +141,8 @@ describe('the hand-written encoders return the same bytes as the generated ones'
     expect(hex(encodeTxnResponse(Buffer.alloc(0), false, []))).toBe('0a00');
   });
 
-  it('watch', () => {
-    fc.assert(
+  it('watch', async () => {
+    await fc.assert(
       fc.property(arbitrary.watchResponse, (response) => {
         for (const event of response.events.filter(({ type }) => type === 1)) {
           const { key, modRevision } = KeyValue.create(event.kv);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   PutRequest,
@@ -24,8 +24,8 @@ const requests = fc.record({
 });
 
 describe('the JSON form of messages', () => {
-  it('has the same content as the message', () => {
-    fc.assert(
+  it('has the same content as the message', async () => {
+    await fc.assert(
       fc.property(requests, (fields) => {
         const encoded = Buffer.from(RangeRequest.encode(RangeRequest.create(fields)).finish());
         expect(bytes('RangeRequest', json('RangeRequest', [encoded]))).toEqual(encoded);

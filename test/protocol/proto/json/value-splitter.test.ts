@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JsonValueSplitter } from '../../../../src/protocol/proto/json/value-splitter.js';
 
@@ -24,9 +24,9 @@ describe('JsonValueSplitter', () => {
     expect(split(text)).toEqual(values);
   });
 
-  it('finds the same values however the text is split into pieces', () => {
-    const values = fc.array(fc.json({ noUnicodeString: false }), { minLength: 1, maxLength: 5 });
-    fc.assert(
+  it('finds the same values however the text is split into pieces', async () => {
+    const values = fc.array(fc.json({ stringUnit: 'binary' }), { minLength: 1, maxLength: 5 });
+    await fc.assert(
       fc.property(values, fc.integer({ min: 1, max: 9 }), (texts, length) => {
         expect(split(texts.join(' '), length)).toEqual(texts);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DecodeError } from '../../../../src/protocol/proto/decode-error.js';
 
 /** Non-negative safe integers. Values near powers of two are more frequent. */

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type * as rpc from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Event, KeyValue } from '../../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { bytes, int64, safeNumber, signedNumber, text, uint64 } from './arbitraries.js';

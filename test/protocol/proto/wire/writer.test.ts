@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BinaryReader } from '../../../../src/protocol/proto/wire/reader.js';
 import {
@@ -13,8 +13,8 @@ import { int64, signedNumber, uint64 } from '../support/arbitraries.js';
 const ROOM = 12;
 
 describe('varints', () => {
-  it('have the computed size and can be read back: numbers', () => {
-    fc.assert(
+  it('have the computed size and can be read back: numbers', async () => {
+    await fc.assert(
       fc.property(signedNumber, (value) => {
         const buffer = Buffer.alloc(ROOM, 0xaa);
         const end = writeVarint(buffer, 1, value);
@@ -29,8 +29,8 @@ describe('varints', () => {
     );
   });
 
-  it('have the computed size and can be read back: bigints', () => {
-    fc.assert(
+  it('have the computed size and can be read back: bigints', async () => {
+    await fc.assert(
       fc.property(int64, uint64, fc.nat(63), (signed, unsigned, shift) => {
         for (const value of [unsigned, unsigned >> BigInt(shift)]) {
           const buffer = Buffer.alloc(ROOM);

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { inspect } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { isPrivateLine } from '../../../../src/cli/program/batch/prompt-history.js';
 import { commandLine } from '../../../../src/server/config/command-line.js';
@@ -67,7 +67,7 @@ async function expectNoSecret(
       secrets,
     )
     .map(([form, scheme, secret]) => form(scheme, secret));
-  const property = fc.asyncProperty(locations, async (location) => {
+  const property = fc.property(locations, async (location) => {
     expect(inspect(await show(location), { depth: 5 })).not.toContain(MARK);
   });
   const examples = forms.map((form): [string] => [form('sftp', `${MARK}@${MARK}/${MARK}`)]);

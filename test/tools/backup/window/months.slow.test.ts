@@ -122,7 +122,7 @@ class Life {
       [...faults, this.#restore, this.#restoreUnderNewId, this.#kill],
       [...harmless, this.#changeKey, this.#backUpForOtherKey],
     ]) {
-      for (const left = [...events]; left.length > 0; ) {
+      for (const left = [...events]; left.length > 0;) {
         await left.splice(this.#random.integer(left.length), 1)[0]?.call(this);
         await this.#days();
         await this.#audit(false);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { mergeFile } from '../../../../src/tools/decoding/merge/merge-text.js';
 import { SEED } from '../../../support/scale.js';
@@ -30,12 +30,12 @@ it('merges the comments of YAML, but never into a text that is no longer YAML', 
   );
 });
 
-it('keeps every later edit that an unchanged line separates from the change', () => {
+it('keeps every later edit that an unchanged line separates from the change', async () => {
   const place = fc.record({
     owner: fc.constantFrom('change', 'later', 'nobody'),
     counts: fc.tuple(fc.nat(2), fc.nat(2)),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(place, { minLength: 2, maxLength: 8 }), (places) => {
       const text = (...applied: string[]): string =>
         places

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { mergeText } from '../../../../src/tools/decoding/merge/merge-text.js';
@@ -126,8 +126,8 @@ describe.each<[string, (value: unknown) => string]>([
     by: fc.constantFrom('bad', 'good', 'nobody'),
   });
 
-  it('the result is what the later changes alone would have made', () => {
-    fc.assert(
+  it('the result is what the later changes alone would have made', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(field, { maxLength: 3 }), { maxLength: 3 }), (groups) => {
         const textOf = (writers: readonly string[]): string => {
           const items = groups.map((fields, index) => ({

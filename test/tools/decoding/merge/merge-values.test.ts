@@ -1,15 +1,15 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { mergeText } from '../../../../src/tools/decoding/merge/merge-text.js';
 import { mapVersions, mergeValues } from '../../../../src/tools/decoding/merge/merge-values.js';
 import { SEED } from '../../../support/scale.js';
 
-it('never moves a later change of a slot to another slot', () => {
+it('never moves a later change of a slot to another slot', async () => {
   const slot = fc.option(fc.nat(9));
   const [table, place] = [fc.array(slot, { minLength: 6, maxLength: 6 }), fc.nat(5)];
   // Renumbering the slots looks like a removal in one place and an insertion in another.
   const renumbering = fc.tuple(place, place, slot);
-  fc.assert(
+  await fc.assert(
     fc.property(table, renumbering, place, slot, (before, [from, to, added], at, value) => {
       const after = before.toSpliced(from, 1).toSpliced(to, 0, added);
       const now = after.with(at, value);

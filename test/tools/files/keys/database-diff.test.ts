@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { joinKeys } from '../../../../src/base/key-join.js';
 import { liveEntries } from '../../../../src/tools/files/keys/live-entries.js';
@@ -41,7 +41,7 @@ async function entriesOf(list: readonly Change[]) {
 describe('the differences between two databases', () => {
   it('are found in key order', async () => {
     await fc.assert(
-      fc.asyncProperty(history, history, fc.boolean(), async (left, right, comparesRevisions) => {
+      fc.property(history, history, fc.boolean(), async (left, right, comparesRevisions) => {
         const before = await entriesOf(left);
         const after = await entriesOf(right);
         const found: string[] = [];

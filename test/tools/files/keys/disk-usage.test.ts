@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { diskUsage, prefixOf } from '../../../../src/tools/files/keys/disk-usage.js';
 import { bboltImage, keyRow, withFile } from '../support.js';
@@ -16,7 +16,7 @@ describe('the disk usage by prefix', () => {
     const depths = fc.nat(4);
     const lists = fc.array(change, { maxLength: 120 });
     await fc.assert(
-      fc.asyncProperty(lists, depths, fc.constantFrom('', '/a'), async (list, depth, prefix) => {
+      fc.property(lists, depths, fc.constantFrom('', '/a'), async (list, depth, prefix) => {
         const rows = list.map(({ key, size, isDelete }, index) =>
           keyRow({ main: index + 2, key, ...(isDelete ? {} : { value: 'v'.repeat(size) }) }),
         );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { keyOf } from '../../../../src/protocol/proto/hot/key-value.js';
 import type { Row } from '../../../../src/storage/backend/backend.js';
@@ -37,7 +37,7 @@ async function* batches(rows: readonly Row[]): AsyncGenerator<readonly Row[]> {
 
 it('classifies every row correctly, even if the table of keys is too small', async () => {
   await fc.assert(
-    fc.asyncProperty(changes, fc.nat(310), fc.constantFrom(1024, 8), async (list, cut, slots) => {
+    fc.property(changes, fc.nat(310), fc.constantFrom(1024, 8), async (list, cut, slots) => {
       const all = rowsOf(list);
       const counted = list.slice(0, Math.max(0, cut - 1));
       const classes = await classifyRows(

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FsOperation } from '../../../../src/base/platform/files/memory-fs.js';
 import {
@@ -86,9 +86,9 @@ describe('saving a snapshot', () => {
 });
 
 describe('the checksum at the end of a snapshot', () => {
-  it('is found however the bytes are split into chunks', () => {
+  it('is found however the bytes are split into chunks', async () => {
     const bytes = fc.uint8Array({ minLength: 1, maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         bytes,
         fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1 }),

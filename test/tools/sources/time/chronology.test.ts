@@ -18,7 +18,7 @@ function simulate(seed: number, holders: readonly Holder[], clocks: LeaseClocks)
   const random = seededRandom(seed);
   const writes: { at: number; holder?: Holder; read?: number }[] = [];
   for (const holder of holders) {
-    for (let read = START + random.integer(holder.interval); read < START + 300_000; ) {
+    for (let read = START + random.integer(holder.interval); read < START + 300_000;) {
       const at = read + random.integer(random.integer(20) === 0 ? 4000 : 50);
       writes.push({ at, holder, read: read + (holder.skew ?? 0) });
       read = at + holder.interval;

@@ -187,7 +187,7 @@ export class FileIndex {
     const newest = this.#heads.rowOf(id);
     if (revision >= this.#lastRevision) return this.#heads.isDeleted(id) ? NO_ROW : newest;
     const rows = this.#rows;
-    for (let row = newest; row !== NO_ROW; ) {
+    for (let row = newest; row !== NO_ROW;) {
       if (rows.select(row).revision <= revision) return rows.isDelete ? NO_ROW : row;
       const { previous, skip } = rows;
       row = skip !== NO_ROW && rows.select(skip).revision > revision ? skip : previous;
@@ -253,7 +253,7 @@ export class FileIndex {
       const row = this.#liveRow(id, revision);
       if (row !== NO_ROW) flipBit(bits, row);
     }
-    for (let row = 0; row < count; ) {
+    for (let row = 0; row < count;) {
       const rows = new RowList();
       for (; row < count && !rows.isFull; row++) {
         if (hasBit(bits, row)) rows.add(row, this.#rows.select(row).position, this.#rows.length);

@@ -68,7 +68,7 @@ export class RowReader {
       startOf(index) + (lengths[order[index] as number] as number);
     let memory = this.#spare ?? Buffer.allocUnsafeSlow(MAX_RUN_BYTES);
     this.#spare = undefined;
-    for (let next = 0; next < count; ) {
+    for (let next = 0; next < count;) {
       const first = next++;
       const start = startOf(first);
       const isNear = (): boolean =>
