@@ -1,6 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { mkdirSync, readFileSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { cp, symlink } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -17,15 +16,14 @@ export function hasEarlierCommit(): boolean {
 }
 
 /**
- * Puts a release into a directory, built with today's packages. The build is kept in the user's
- * cache, as those of etcd are. Returns the script of its server.
+ * Puts a release into a directory, built with the packages of its own lock file. The build is kept in
+ * the user's cache, as those of etcd are. Returns the script of its server.
  */
 export async function buildEarlierServer(directory: string, commit: string): Promise<string> {
-  const packages = createHash('sha256').update(readFileSync(join(ROOT, 'package-lock.json')));
-  const name = `etcdkit-${commit}-${packages.digest('hex').slice(0, 8)}`;
-  const built = cached(name, (path: string) => build(path, commit));
-  await cp(built, directory, { recursive: true });
-  await symlink(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
+  const built = cached(`etcdkit-${commit}`, (path: string) => build(path, commit));
+  const packages = join(built, 'node_modules');
+  await cp(built, directory, { recursive: true, filter: (path) => path !== packages });
+  await symlink(packages, join(directory, 'node_modules'));
   return join(directory, relative(ROOT, binaryPath('etcd')));
 }
 
@@ -34,8 +32,9 @@ function build(directory: string, commit: string): void {
   const archive = join(directory, 'source.tar');
   execFileSync('git', ['archive', '-o', archive, commit, ':!test'], { cwd: ROOT });
   execFileSync('tar', ['-xf', archive], { cwd: directory });
-  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
+  const quietly = ['--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
+  execFileSync('npm', ['ci', '--prefer-offline', ...quietly], { cwd: directory });
   execFileSync(process.execPath, ['scripts/build.js', '--no-types'], { cwd: directory });
-  unlinkSync(join(directory, 'node_modules'));
+  execFileSync('npm', ['prune', '--omit=dev', ...quietly], { cwd: directory });
   for (const name of ['source.tar', 'src']) rmSync(join(directory, name), { recursive: true });
 }
