@@ -29,7 +29,6 @@ import { openThreadTls } from './thread-tls.js';
 const MAX_UNREAD_BYTES = 32 * 1024 * 1024;
 
 const settings = workerData as ConnectionThreadSettings;
-Buffer.poolSize = settings.poolBytes;
 
 const tell: Tell = (message: FromConnectionThread, transfer = []) =>
   parentPort?.postMessage(message, transfer as Transferable[]);

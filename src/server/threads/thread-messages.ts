@@ -16,8 +16,6 @@ export interface ConnectionThreadSettings {
   readonly tls: ThreadTls | undefined;
   /** Whether TLS connections also serve requests other than gRPC calls. */
   readonly servesHttp: boolean;
-  /** See `Buffer.poolSize`. */
-  readonly poolBytes: number;
   /** One 32-bit number: how many bytes of records the main thread has read, modulo 2^32. */
   readonly readBytes: SharedArrayBuffer;
 }

@@ -56,7 +56,6 @@ export class ThreadedTransport implements RpcTransport {
       keepAlive: options.keepAlive ?? DEFAULT_KEEP_ALIVE,
       tls,
       servesHttp: serveHttp !== undefined,
-      poolBytes: Buffer.poolSize,
     };
     const shared = { program, settings, rpc: options, clients, methods, logger, room, serveHttp };
     for (let count = 0; count < options.threads; count++) {

@@ -116,7 +116,7 @@ export class LeafCursor {
   detach(): void {
     if (this.#copy !== undefined) return;
     const { file, number, bytes } = this.page;
-    // A server's pool of buffers holds many pages. Memory of its own would cost more than the copy.
+    // Node's pool of buffers holds many pages. Memory of its own would cost more than the copy.
     const copy = Buffer.allocUnsafe(LMDB_PAGE_BYTES);
     writeBytes(copy, 0, bytes);
     this.page = { file, number, bytes: copy };

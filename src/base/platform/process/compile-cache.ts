@@ -35,8 +35,8 @@ const WRAPPER_START = '(function (exports, require, module, __filename, __dirnam
 const WRAPPER_END = '\n})';
 
 /**
- * Keeps V8's compiled code between processes, which Node.js 20 cannot do itself. A cache that is
- * missing, damaged, outdated or read-only only costs time.
+ * Keeps V8's compiled code between processes. A command starts sooner with it than with Node's own
+ * cache (`cli/DESIGN.md`). A cache that is missing, damaged, outdated or read-only only costs time.
  */
 export class CompileCache {
   /** Where this user saves entries. */

@@ -6,18 +6,10 @@ import { trimHeapWhenIdle } from './heap-trimmer.js';
 import { loadNativeCrc32c } from './native-crc32c.js';
 
 /**
- * Size of the pool from which Node.js allocates small buffers, in bytes. Every request needs
- * several small buffers, so with the default of 8 KiB Node.js would create a new pool every few
- * requests.
- */
-const BUFFER_POOL_BYTES = 64 * 1024;
-
-/**
  * Tunes global Node.js settings for a server. Call it only in a process that runs nothing but the
  * server.
  */
 export async function tuneRuntime(): Promise<void> {
-  Buffer.poolSize = BUFFER_POOL_BYTES;
   useNativeCrc32c(loadNativeCrc32c());
   await tuneHeap();
   // If many requests are in flight during a garbage collection, V8 may conclude that request
