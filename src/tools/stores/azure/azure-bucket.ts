@@ -36,8 +36,10 @@ export class AzureBucket implements Bucket {
 
   listPage({ prefix, size, token }: PageRequest): Promise<Page> {
     const settings = { maxPageSize: size, ...(token && { continuationToken: token }) };
+    // The SDK prefers Apache Arrow, but only of XML does `azure-client.ts` check that it is whole.
+    const options = { prefix, responseFormat: 'Xml' } as const;
     return this.#requests.run({}, async (container) => {
-      for await (const page of container.listBlobsByHierarchy('/', { prefix }).byPage(settings)) {
+      for await (const page of container.listBlobsByHierarchy('/', options).byPage(settings)) {
         const { blobItems, blobPrefixes = [] } = page.segment;
         return {
           objects: blobItems.map(({ name, properties }) => ({
