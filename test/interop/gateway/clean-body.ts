@@ -55,8 +55,9 @@ function cleanLine(
 function cleanText(text: string): string {
   return (
     text
-      // Go's protobuf library sometimes writes a no-break space.
+      // Go's protobuf library writes a no-break space in some builds, and two spaces in some.
       .replaceAll('\u00a0', ' ')
+      .replace(/^(memberID:\d+) {2}/, '$1 ')
       // gRPC's client and server report an exceeded deadline with different texts.
       .replace(
         'stream terminated by RST_STREAM with error code: CANCEL',
