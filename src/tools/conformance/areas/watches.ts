@@ -8,6 +8,8 @@ import { WatchProbe } from '../watch-probe.js';
 
 /** Three values of this size exceed the limit of an unfragmented response (1.5 MiB). */
 const FRAGMENT_VALUE_BYTES = 900 * 1024;
+/** etcd does not split the events that are ready before it has confirmed a watch, which is rare. */
+const FRAGMENT_ATTEMPTS = 3;
 
 /** Returns an event as text: `put a=1`, `delete a`. */
 function eventText(trial: Trial, { type, kv }: Event): string {
@@ -157,9 +159,14 @@ export const WATCHES: Area = {
         const startRevision = await trial.write('a', value);
         await trial.write('b', value);
         await trial.write('c', value);
-        const probe = await WatchProbe.open(trial);
-        await probe.watch({ startRevision, fragment: true });
-        const first = await probe.next();
+        const begin = async () => {
+          const probe = await WatchProbe.open(trial);
+          await probe.watch({ startRevision, fragment: true });
+          return { probe, first: await probe.next() };
+        };
+        let { probe, first } = await begin();
+        for (let attempt = 1; attempt < FRAGMENT_ATTEMPTS && !first.fragment; attempt++)
+          ({ probe, first } = await begin());
         expectEqual('whether the first response is a fragment', first.fragment, true);
         const rest = await probe.events(3 - first.events.length);
         const keys = [...first.events, ...rest].map(({ kv }) => kv);
