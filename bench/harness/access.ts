@@ -1,7 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Client } from '@grpc/grpc-js';
 import { Permission_Type } from '../../src/protocol/proto/gen/authpb/auth.js';
 import {
   AuthenticateRequest,
@@ -21,7 +20,7 @@ import {
 import { pemText } from '../../src/protocol/tls/x509/pem.js';
 import type { ServerAccess } from '../load/job.js';
 import { KEY_PREFIX, KEY_PREFIX_END } from '../load/requests.js';
-import { clientCredentials, unaryCall } from './unary-call.js';
+import { grpcClient, unaryCall } from './unary-call.js';
 
 const HOUR_MILLIS = 3_600_000;
 const ADMINISTRATOR = 'root';
@@ -42,7 +41,7 @@ export function createCertificate(directory: string): PairFiles {
     isCa: true,
     keyUsage: KeyUsage.digitalSignature | KeyUsage.keyEncipherment | KeyUsage.certSign,
     extendedKeyUsage: [ExtendedKeyUsage.serverAuth, ExtendedKeyUsage.clientAuth],
-    names: ['127.0.0.1'],
+    names: ['127.0.0.1', 'localhost'],
   });
   const files = { certFile: join(directory, 'cert.pem'), keyFile: join(directory, 'key.pem') };
   writeFileSync(files.certFile, pemText('CERTIFICATE', certificate));
@@ -55,7 +54,7 @@ export function createCertificate(directory: string): PairFiles {
  * benchmark.
  */
 export async function enableAuth(access: ServerAccess): Promise<string> {
-  const client = new Client(`127.0.0.1:${access.port}`, clientCredentials(access));
+  const client = grpcClient(access.port, access);
   const call = (method: string, request: Uint8Array): Promise<AuthenticateResponse> =>
     unaryCall(client, `/etcdserverpb.Auth/${method}`, Buffer.from(request), AuthenticateResponse);
   const permission = {

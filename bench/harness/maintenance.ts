@@ -7,7 +7,7 @@ import {
   StatusResponse,
 } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import type { ServerProcess } from './server-process.js';
-import { clientCredentials, unaryCall } from './unary-call.js';
+import { grpcClient, unaryCall } from './unary-call.js';
 
 /** Long enough for a call that reads or writes a large database. */
 const DEADLINE_MILLIS = 3_600_000;
@@ -31,7 +31,7 @@ export interface Maintenance {
 }
 
 export function maintenanceOf({ port, access }: ServerProcess): Maintenance {
-  const client = new Client(`127.0.0.1:${port}`, clientCredentials(access));
+  const client = grpcClient(port, access);
   const call = (method: string, request: Uint8Array = EMPTY): Promise<void> =>
     unaryCall(client, `/etcdserverpb.${method}`, Buffer.from(request), IGNORED, DEADLINE_MILLIS);
   const status = () => unaryCall(client, '/etcdserverpb.Maintenance/Status', EMPTY, StatusResponse);

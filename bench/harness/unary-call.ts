@@ -1,15 +1,18 @@
 import { readFileSync } from 'node:fs';
-import { type ChannelCredentials, type Client, credentials } from '@grpc/grpc-js';
+import { Client, credentials } from '@grpc/grpc-js';
 import type { MessageCodec } from '../../src/protocol/proto/wire/message.js';
 import type { ServerAccess } from '../load/job.js';
 
 const DEADLINE_MILLIS = 10_000;
 
-/** Returns the settings that a gRPC library needs to connect to a server of the benchmark. */
-export function clientCredentials({ tls }: ServerAccess): ChannelCredentials {
-  if (tls === undefined) return credentials.createInsecure();
+/** Returns a client of grpc-js for a server of the benchmark. */
+export function grpcClient(port: number, { tls }: ServerAccess): Client {
+  const address = `127.0.0.1:${port}`;
+  if (tls === undefined) return new Client(address, credentials.createInsecure());
   const certificate = readFileSync(tls.certFile);
-  return credentials.createSsl(certificate, readFileSync(tls.keyFile), certificate);
+  const security = credentials.createSsl(certificate, readFileSync(tls.keyFile), certificate);
+  // The library would send the IP address as the server's name, which Node.js refuses.
+  return new Client(address, security, { 'grpc.ssl_target_name_override': 'localhost' });
 }
 
 /** Makes a call with an encoded request. Rejects if there is no response in time. */

@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual } from 'node:assert/strict';
-import { Client } from '@grpc/grpc-js';
+import type { Client } from '@grpc/grpc-js';
 import {
   PutResponse,
   RangeResponse,
@@ -8,7 +8,7 @@ import {
 import type { MessageCodec } from '../../src/protocol/proto/wire/message.js';
 import type { ServerAccess } from '../load/job.js';
 import { benchKey, benchValue, type RequestShape, requestMaker } from '../load/requests.js';
-import { clientCredentials, unaryCall } from './unary-call.js';
+import { grpcClient, unaryCall } from './unary-call.js';
 
 const KEYS = 10;
 
@@ -18,7 +18,7 @@ const KEYS = 10;
  * @throws Error if a response is wrong
  */
 export async function verifySemantics(access: ServerAccess): Promise<void> {
-  const client = new Client(`127.0.0.1:${access.port}`, clientCredentials(access));
+  const client = grpcClient(access.port, access);
   try {
     for (let sequence = 0; sequence < KEYS; sequence++) {
       await call(client, { type: 'put', keyCount: KEYS }, sequence, PutResponse);

@@ -1,6 +1,5 @@
-import { Client } from '@grpc/grpc-js';
 import { PutRequest, PutResponse } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
-import { clientCredentials, unaryCall } from '../harness/unary-call.js';
+import { grpcClient, unaryCall } from '../harness/unary-call.js';
 import { CpuMeter } from './cpu-time.js';
 import type { LargePutJob, LoadResult } from './job.js';
 import { Latencies } from './latencies.js';
@@ -8,7 +7,7 @@ import { benchKey, benchValue } from './requests.js';
 
 /** Puts large values through a gRPC library, which takes care of flow control. */
 export async function runLargePuts(job: LargePutJob): Promise<LoadResult> {
-  const client = new Client(`127.0.0.1:${job.port}`, clientCredentials(job));
+  const client = grpcClient(job.port, job);
   const value = benchValue(0, job.valueBytes);
   const latencies = new Latencies();
   const cpu = new CpuMeter(job.serverPids);

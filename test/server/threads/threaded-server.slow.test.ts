@@ -43,7 +43,9 @@ it('serves gRPC, HTTP and WebSockets on threads', async () => {
     Buffer.from(alice.key),
     Buffer.from(alice.certificate),
   );
-  const calls = new AuthCalls(server.endpoint, security);
+  const calls = new AuthCalls(server.endpoint, security, {
+    'grpc.ssl_target_name_override': 'localhost',
+  });
   const local = new AuthCalls(`unix:${socket}`);
   await calls.call(kv.put, { key: KEY, value: Buffer.from('value') });
   expect((await local.call(kv.range, { key: KEY }))?.kvs[0]?.value.toString()).toBe('value');
