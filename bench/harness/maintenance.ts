@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { Client, type ClientReadableStream } from '@grpc/grpc-js';
+import type { ClientReadableStream } from '@grpc/grpc-js';
 import {
   CompactionRequest,
   MemberAddRequest,

@@ -79,7 +79,7 @@ describe.skipIf(!hasTmux)('in a terminal', () => {
     await tmux.press('edit app/second', 'Enter');
     await tmux.until(/editing two:/);
     await tmux.press('three', 'Enter');
-    await tmux.until(thenPrompt('\\+three\\napp/second written at revision 5'));
+    await tmux.until(thenPrompt('\\+three\\napp/second written at revision 5\\nto undo this: .*'));
     await tmux.press('C-d');
     await expectEnd(0);
     const history = join(directory, '.local/state/etcdkit/history');
