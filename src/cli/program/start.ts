@@ -3,7 +3,7 @@
  * parts of the program: a frequent command such as `get` without oclif (`shortcut.ts`), any other
  * command with oclif, or the server. src/cli/DESIGN.md gives the reasons.
  */
-import { CompileCache } from '../../base/platform/process/compile-cache.js';
+import { CompileCache, NEEDS_OWN_LOADER } from '../../base/platform/process/compile-cache.js';
 import { honourNohup } from '../../base/platform/process/nohup.js';
 import { programArguments } from '../../base/platform/process/program-arguments.js';
 import { withShellAndHome } from '../../base/platform/process/shell-and-home.js';
@@ -26,8 +26,7 @@ declare const SHORTCUT_IDS: readonly string[];
 /** The commands that compress or decompress whole databases. */
 const PACKING_COMMANDS = /^(backup|snapshot):/;
 
-/** `node --enable-source-maps` has an effect only on Node's own loader, which takes no cache. */
-const cache = process.sourceMapsEnabled ? undefined : new CompileCache(DIST);
+const cache = NEEDS_OWN_LOADER ? undefined : new CompileCache(DIST);
 let isCacheClosed = false;
 
 /** Runs the program under one of its names, then ends the process. */

@@ -14,6 +14,13 @@ import { createRequire } from 'node:module';
 import { basename, join } from 'node:path';
 import { Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
+import { IS_NODE } from '../system.js';
+
+/**
+ * `node --enable-source-maps` has an effect only on Node's own loader, which takes no cache. Deno
+ * always has source maps on, but its loader fails on the installed oclif outside of a project.
+ */
+export const NEEDS_OWN_LOADER: boolean = IS_NODE && process.sourceMapsEnabled;
 
 /** An entry is a file with a checksum, a line of JSON for `runs`, and `code`. */
 interface Entry {
