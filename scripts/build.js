@@ -142,8 +142,7 @@ async function buildSingleFiles() {
   for (const source of [...WORKERS, 'src/cli/drop-in-names.ts']) {
     await bundle({ input: entryPointsOf([source]) }, ES_MODULES);
   }
-  // The packages of Amazon's SDK take 110 MB, and their later releases will not run on every
-  // Node.js that etcdkit supports. Only of ES modules can the unused parts be left out.
+  // The packages of Amazon's SDK take 110 MB. Only of ES modules can the unused parts be left out.
   const input = { 'aws-sdk': 'src/tools/stores/s3/aws-packages.ts' };
   await bundle({ input, resolve: { mainFields: ['module', 'main'] } }, COMPACT);
 }

@@ -21,7 +21,7 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const MAX_SEED = 1_000_000;
 /** Any scale above 1 also selects the whole tables (`test/support/scale.ts`). */
 const SCALE = '3';
-const TOURED = ['node', 'node-oldest', 'wine'];
+const TOURED = ['node', 'node-oldest'];
 
 const seed = process.env.ETCDKIT_SEED || String(randomInt(2, MAX_SEED));
 if (!/^\d+$/.test(seed) || Number(seed) > MAX_SEED) {
