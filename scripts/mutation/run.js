@@ -154,7 +154,7 @@ async function runTests(files, { env, seconds }) {
     reject: false,
   });
   const timer = seconds && setTimeout(stopTests, seconds * 1000);
-  running.once('exit', stopTests);
+  running.nodeChildProcess.once('exit', stopTests);
   return await running.finally(() => clearTimeout(timer));
 }
 
