@@ -4,6 +4,7 @@
  * command with oclif, or the server. src/cli/DESIGN.md gives the reasons.
  */
 import { CompileCache, NEEDS_OWN_LOADER } from '../../base/platform/process/compile-cache.js';
+import { runtimeObstacle } from '../../base/platform/process/node-release.js';
 import { honourNohup } from '../../base/platform/process/nohup.js';
 import { programArguments } from '../../base/platform/process/program-arguments.js';
 import { withShellAndHome } from '../../base/platform/process/shell-and-home.js';
@@ -25,6 +26,12 @@ declare const SHORTCUT_IDS: readonly string[];
 
 /** The commands that compress or decompress whole databases. */
 const PACKING_COMMANDS = /^(backup|snapshot):/;
+
+const obstacle = runtimeObstacle();
+if (obstacle !== undefined) {
+  process.stderr.write(`Error: ${obstacle}\n`);
+  process.exit(1);
+}
 
 const cache = NEEDS_OWN_LOADER ? undefined : new CompileCache(DIST);
 let isCacheClosed = false;
