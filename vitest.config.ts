@@ -1,8 +1,14 @@
 import { availableParallelism } from 'node:os';
-import { configDefaults, defineConfig, type TestProjectConfiguration } from 'vitest/config';
+import {
+  configDefaults,
+  defineConfig,
+  type TestProjectConfiguration,
+  type TestUserConfig,
+} from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { type Level, levelOf } from './test/levels.js';
 import { BUILT_TIERS, patternsOf, TIERS, type Tier } from './test/projects.js';
+import { HangReporter } from './test/support/hang-reporter.js';
 import { PATIENCE_MILLIS, TEST_MILLIS } from './test/support/patience.js';
 import { IS_EXHAUSTIVE } from './test/support/scale.js';
 
@@ -39,6 +45,12 @@ function project(name: Tier, level: Level): TestProjectConfiguration {
 function projectsOf(level: Level): TestProjectConfiguration[] {
   const projects = level.tiers.map((tier) => project(tier, level));
   return level.tiers === TIERS ? [...projects, IDLE_MACHINE_PROJECT] : projects;
+}
+
+/** A run of all tiers has no deadline for a file, because it may be long, or under a debugger. */
+function reportersOf(level: Level): NonNullable<TestUserConfig['reporters']> {
+  const watching = level.tiers === TIERS ? [] : [new HangReporter(TEST_MILLIS)];
+  return [...configDefaults.reporters, ...watching];
 }
 
 /** Vitest starts large files first. These are small, but take minutes, and would end the run alone. */
@@ -100,6 +112,7 @@ export default defineConfig(({ mode }) => ({
       exclude: ['**/gen/**'],
       reporter: ['text-summary', 'html'],
     },
+    reporters: reportersOf(levelOf(mode)),
     sequence: { sequencer: InOrderOfProjects },
     projects: projectsOf(levelOf(mode)),
   },
