@@ -3,9 +3,11 @@ import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createGunzip, gzip, type ZlibOptions } from 'node:zlib';
 import { inParallel } from '../../base/chunks.js';
+import { isErrno } from '../../base/platform/errno.js';
 import { noteBufferGarbage } from '../../base/platform/process/buffer-garbage.js';
 import { parallelTasks } from '../../base/platform/process/thread-pool.js';
 import type { Compression } from './compression-kind.js';
+import { BackupDamage } from './damage.js';
 import { compressFrame } from './zstd-library.js';
 
 /* Compresses with gzip or zstd, and decompresses gzip. `zstd.ts` decompresses zstd. */
@@ -77,17 +79,39 @@ async function* blocksOf(
   yield block.subarray(0, filled);
 }
 
-/** Throws an error with a `code` that starts with `Z_` if the data is damaged. */
+/**
+ * Passes over zeros at the end, with which `dd` and tapes fill their last block.
+ * @throws BackupDamage, or an error with a `code` that starts with `Z_`, if the data is damaged
+ */
 export async function* decompressed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let bytesBeforePadding = 0;
+  async function* measured(): AsyncGenerator<Uint8Array> {
+    let offset = 0;
+    for await (const chunk of chunks) {
+      const last = chunk.findLastIndex((byte) => byte !== 0);
+      if (last >= 0) bytesBeforePadding = offset + last + 1;
+      offset += chunk.length;
+      yield chunk;
+    }
+  }
   const gunzip = createGunzip({ chunkSize: CHUNK_BYTES });
-  const copying = pipeline(Readable.from(chunks, { highWaterMark: 1 }), gunzip);
+  const copying = pipeline(Readable.from(measured(), { highWaterMark: 1 }), gunzip);
   // Ignore the rejection here: the iteration below fails too, and reports the error.
   copying.catch(() => {});
   try {
-    yield* gunzip;
+    // zlib ends its output at a zero after a member, whatever follows. The rest must still be read.
+    yield* gunzip.iterator({ destroyOnReturn: false });
     await copying;
+    if (gunzip.bytesWritten < bytesBeforePadding) throw dataAfterZeros();
+  } catch (error) {
+    // That is how zlib fails if a later chunk happens to begin with a member.
+    throw isErrno(error, 'ERR_STREAM_PUSH_AFTER_EOF') ? dataAfterZeros() : error;
   } finally {
     gunzip.destroy();
     await copying.catch(() => {});
   }
+}
+
+function dataAfterZeros(): BackupDamage {
+  return new BackupDamage('it cannot be decompressed: it has zeros between its parts');
 }
