@@ -3,7 +3,8 @@ import { expect, it } from 'vitest';
 import manifest from '../../../package.json' with { type: 'json' };
 import { binaryPath } from '../../support/binary.js';
 
-const [major = 0, minor = 0] = manifest.engines.node.replace('>=', '').split('.').map(Number);
+const OLDEST = manifest.engines.node.replace('>=', '');
+const [major = 0, minor = 0, patch = 0] = OLDEST.split('.').map(Number);
 
 function runOn(version: string, program: 'etcd' | 'etcdkit', argument: string) {
   const pretend = `Object.defineProperty(process.versions, 'node', { value: '${version}' })`;
@@ -11,17 +12,21 @@ function runOn(version: string, program: 'etcd' | 'etcdkit', argument: string) {
   return execa(process.execPath, argv, { reject: false });
 }
 
-it.each([`${major}.${minor - 1}.9`, `${major - 2}.${minor + 1}.0`])(
-  'the server and the commands refuse Node.js %s',
+it.each([
+  `${major}.${minor}.${patch - 1}`,
+  `${major}.${minor - 1}.9`,
+  `${major - 2}.${minor + 1}.0`,
+])('the server and the commands refuse Node.js %s', async (version) => {
+  const stderr = `Error: etcdkit needs Node.js ${OLDEST} or later, but ${process.execPath} is ${version}`;
+  const refusal = { exitCode: 1, stdout: '', stderr };
+  expect(await runOn(version, 'etcd', '--version')).toMatchObject(refusal);
+  expect(await runOn(version, 'etcdkit', 'version')).toMatchObject(refusal);
+});
+
+it.each([OLDEST, `${major}.${minor + 1}.0`, `${major + 1}.0.0`])(
+  'they run on Node.js %s',
   async (version) => {
-    const stderr = `Error: etcdkit needs Node.js ${major}.${minor} or later, but ${process.execPath} is ${version}`;
-    const refusal = { exitCode: 1, stdout: '', stderr };
-    expect(await runOn(version, 'etcd', '--version')).toMatchObject(refusal);
-    expect(await runOn(version, 'etcdkit', 'version')).toMatchObject(refusal);
+    expect(await runOn(version, 'etcd', '--version')).toMatchObject({ exitCode: 0 });
+    expect(await runOn(version, 'etcdkit', 'version')).toMatchObject({ exitCode: 0 });
   },
 );
-
-it.each([`${major}.${minor}.0`, `${major + 1}.0.0`])('they run on Node.js %s', async (version) => {
-  expect(await runOn(version, 'etcd', '--version')).toMatchObject({ exitCode: 0 });
-  expect(await runOn(version, 'etcdkit', 'version')).toMatchObject({ exitCode: 0 });
-});
