@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import type { Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { forFirstRequest } from '../base/platform/network/new-socket.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { type Endpoint, parseEndpoints } from './endpoint.js';
 import { type Environment, withProxies } from './proxy.js';
@@ -51,7 +52,13 @@ export async function httpRequest(
     await connected(socket, endpoint.secure);
     await verifyServer(socket, endpoint, tls);
     const method = body === undefined ? 'GET' : 'POST';
-    const asked = request({ path, method, headers, createConnection: () => socket, signal });
+    const asked = request({
+      path,
+      method,
+      headers,
+      createConnection: () => forFirstRequest(socket),
+      signal,
+    });
     asked.setHeader('host', endpoint.authority).end(body);
     const [response]: IncomingMessage[] = await once(asked, 'response', { signal });
     if (response === undefined) return { status: 0, body: '' };

@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { type IncomingHttpHeaders, request } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { forFirstRequest } from '../base/platform/network/new-socket.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { presentedCertificates } from '../protocol/tls/presented-certificates.js';
 import type { Endpoint } from './endpoint.js';
@@ -82,7 +83,11 @@ function get(socket: Socket, host: string, path: string, signal: AbortSignal, bo
     signal.addEventListener('abort', () => reject(signal.reason), { once: true });
     socket.on('error', reject);
     const length = body === undefined ? {} : { 'content-length': Buffer.byteLength(body) };
-    const asked = request({ path, headers: { host, ...length }, createConnection: () => socket });
+    const asked = request({
+      path,
+      headers: { host, ...length },
+      createConnection: () => forFirstRequest(socket),
+    });
     asked.on('error', reject).on('response', (response) => {
       const { statusCode: status = 0, headers } = response;
       const chunks: Buffer[] = [];

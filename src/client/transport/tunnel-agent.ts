@@ -1,6 +1,7 @@
 import { Agent, type AgentOptions, type RequestOptions } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { toError } from '../../base/errors.js';
+import { forFirstRequest } from '../../base/platform/network/new-socket.js';
 import type { HttpProxy } from '../endpoint.js';
 import { openTunnel, type TunnelBounds } from './tunnel.js';
 
@@ -23,7 +24,7 @@ export class TunnelAgent extends Agent {
     openTunnel(this.#proxy, `${host}:${options.port}`, this.#bounds)
       .then((socket) => super.createConnection({ ...options, socket } as RequestOptions))
       .then(
-        (socket) => done?.(null, socket as Duplex),
+        (socket) => done?.(null, forFirstRequest(socket as Duplex)),
         (error: unknown) => done?.(toError(error), undefined as never),
       );
   }

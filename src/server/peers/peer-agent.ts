@@ -3,6 +3,7 @@ import https from 'node:https';
 import net from 'node:net';
 import tls from 'node:tls';
 import { toError } from '../../base/errors.js';
+import { forFirstRequest } from '../../base/platform/network/new-socket.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { isSecure, type MemberUrl, splitHostPort } from '../../protocol/net/address.js';
 import { parseMemberUrl } from '../../protocol/net/urls.js';
@@ -323,7 +324,7 @@ function answer(dialed: Promise<net.Socket>, connected: Connected | undefined): 
   dialed.then(
     (socket) => {
       if (connected === undefined) socket.destroy();
-      else connected(null, socket);
+      else connected(null, forFirstRequest(socket));
     },
     // The callback's type requires a stream even for an error.
     (error: Error) => (connected as ((error: Error) => void) | undefined)?.(error),
