@@ -1,5 +1,6 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { startCluster } from '../../src/testing.js';
 import { type Figure, plainFigure } from '../figures/results.js';
 import { ClusterProcesses } from '../harness/cluster-processes.js';
 import type { ServerKind } from '../harness/options.js';
@@ -51,12 +52,20 @@ export async function execFigures(parts: BenchParts): Promise<Figure[]> {
       // The first process fills the compile cache.
       await exec('true');
       const ours: number[] = [];
+      const real: number[] = [];
+      const library: number[] = [];
       for (let round = 0; round < rounds; round++) {
         ours.push((await exec('true')).seconds * 1000);
-        if (options.servers.includes('etcd'))
-          etcd.push(await etcdStartMillis(parts, members, round));
+        if (!options.servers.includes('etcd')) continue;
+        etcd.push(await etcdStartMillis(parts, members, round));
+        real.push((await exec(`--etcd=${options.etcd}`, 'true')).seconds * 1000);
+        library.push(await libraryStartMillis(options.etcd, members));
       }
       add(`exec --members ${members} -- true, beside the start of etcd`, 1, ours);
+      if (real.length > 0) {
+        add('  the same with --etcd', 0.5, real);
+        add('  startCluster with that etcd', 0.5, library);
+      }
       for (const fault of ['reset', 'expire-leases']) {
         const file = join(directory, 'fault-millis.json');
         const timer = [process.execPath, '--input-type=module', '-e', FAULT_TIMER];
@@ -66,6 +75,14 @@ export async function execFigures(parts: BenchParts): Promise<Figure[]> {
     });
   }
   return figures;
+}
+
+async function libraryStartMillis(etcd: string, members: number): Promise<number> {
+  const started = performance.now();
+  const cluster = await startCluster({ etcd, members });
+  const millis = performance.now() - started;
+  await cluster.stop();
+  return millis;
 }
 
 async function etcdStartMillis(parts: BenchParts, members: number, round: number): Promise<number> {

@@ -7,7 +7,7 @@ import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { OfflineCommand } from '../cli/bases/offline-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { failureAsInShell } from '../cli/exec/program-exit.js';
-import { seedKind, writeSeedKeys } from '../cli/exec/seed.js';
+import { seedKind } from '../cli/exec/seed.js';
 import { serverArguments } from '../cli/exec/server-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { stateOfSource } from '../cli/files/member-state.js';
@@ -16,10 +16,12 @@ import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { privacyOf } from '../cli/sources/source-privacy.js';
 import { ignoringSignals } from '../cli/terminal/interruption.js';
 import { type ProgramFailure, runProgram } from '../cli/terminal/run-program.js';
+import { seedKeys } from '../cli/write/import-file.js';
 import { Cluster, type ClusterRequest } from '../testing/cluster.js';
 import { serveFaults } from '../testing/fault-server.js';
 import { type KeptRun, keepRunIn } from '../testing/kept-run.js';
 import { PLACEHOLDER_LIST, ProgramEnvironment } from '../testing/program-environment.js';
+import { ETCD_VARIABLE } from '../testing/settings.js';
 import { alarmWarnings, storedAlarms } from '../tools/files/database/stored-alarms.js';
 import { restoreError } from '../tools/files/snapshot-restore/data-directories.js';
 import { withSource } from '../tools/sources/open/open-source.js';
@@ -32,6 +34,12 @@ import { requireNoBackups } from '../tools/sources/open/source-kind.js';
 const REPEATED: ValueType<'strings'> = { kind: 'strings', repeats: true, read: (text) => [text] };
 
 const FLAGS = {
+  etcd: valueFlag(
+    'string',
+    '',
+    `path or name of a real etcd, 3.4 or later, to run in place of etcdkit's server (default: $${ETCD_VARIABLE})`,
+    { ifRepeated: 'refuse' },
+  ),
   members: valueFlag('uint', '1', 'number of members of the cluster'),
   port: valueFlag(
     'uint',
@@ -92,6 +100,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
   static override examples = [
     '<%= config.bin %> exec -- npm test',
     '# A cluster of three members\n<%= config.bin %> exec --members 3 -- go test ./...',
+    '# On the release of etcd that production has\n<%= config.bin %> exec --etcd etcd -- go test ./...',
     "# For a suite that reads its own variable\n<%= config.bin %> exec --env 'ETCD_URL={url}' -- npm test",
     '# With keys from a file\n<%= config.bin %> get /app/ --prefix -w jsonl > keys.jsonl\n<%= config.bin %> exec --seed keys.jsonl -- npm test',
   ];
@@ -158,6 +167,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     const state = chosenState(flags);
     const kind = await seedKind(seed);
     const request: ClusterRequest = {
+      etcd: flags.etcd || (this.terminal.environment[ETCD_VARIABLE] ?? ''),
       members: Number(flags.members),
       port: Number(flags.port),
       tls,
@@ -187,7 +197,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     return start({
       ...request,
       privacy: (await isPublicFile(seed)) ? 'public' : 'private',
-      seed: (server) => writeSeedKeys(seed, server, this.terminal),
+      seed: (client) => seedKeys(seed, client, this.terminal),
     });
   }
 

@@ -1,56 +1,68 @@
 import { isDeepStrictEqual } from 'node:util';
 import { AuthRows } from '../member/auth/auth-rows.js';
-import type { LocalMember } from '../member/local-member.js';
 import { Role, User } from '../protocol/proto/gen/authpb/auth.js';
-import { propose } from './propose.js';
+import type { Backend } from '../storage/backend/backend.js';
+import type { AuthState, RootAccess } from './root-access.js';
 
 /** The name of etcd's administrator, and of that user's role. */
 export const ROOT = 'root';
 
-/** The users and roles of a cluster, and whether it requires a login. */
-export interface AuthState {
-  readonly isEnabled: boolean;
-  readonly users: readonly User[];
-  readonly roles: readonly Role[];
-}
+/** Passwords by their hashes. */
+export type KnownPasswords = ReadonlyMap<string, string>;
 
-export const NO_AUTH: AuthState = { isEnabled: false, users: [], roles: [] };
-
-export function readAuthState({ auth, backend }: LocalMember): AuthState {
+export function authStateIn(backend: Backend): AuthState {
   const rows = new AuthRows(backend);
-  return { isEnabled: auth.enabled, users: rows.users(), roles: rows.roles() };
+  return { isEnabled: rows.isEnabled(), users: rows.users(), roles: rows.roles() };
 }
 
-/** Restores all users and roles if they differ from `state`, which ends all logins. */
-export async function restoreAuthState(member: LocalMember, state: AuthState): Promise<void> {
-  const now = readAuthState(member);
-  if (isDeepStrictEqual(now, state)) return;
-  if (now.isEnabled) await propose(member, 'authDisable', {});
-  for (const { name } of now.users) {
-    await propose(member, 'authUserDelete', { name: name.toString() });
-  }
-  for (const { name } of now.roles) {
-    await propose(member, 'authRoleDelete', { role: name.toString() });
-  }
-  for (const role of state.roles) {
-    const name = role.name.toString();
-    await propose(member, 'authRoleAdd', { name });
+/**
+ * Returns the function that restores all users and roles if they differ from `state`, which ends
+ * all logins.
+ * @throws ToolError before anything is changed, if a user cannot be restored
+ */
+export async function prepareAuthState(
+  root: RootAccess,
+  state: AuthState,
+  passwords: KnownPasswords,
+): Promise<() => Promise<void>> {
+  const now = await root.authState();
+  if (isDeepStrictEqual(now, state)) return async () => {};
+  // A user with the right password stays, because etcd 3.4 could not be given its hash again.
+  const isIn = (users: readonly User[], user: User): boolean =>
+    users.some((other) => isDeepStrictEqual({ ...other, roles: [] }, { ...user, roles: [] }));
+  const additions = state.users
+    .filter((user) => !isIn(now.users, user))
+    .map((user) => root.prepareUser(user, passwords.get(String(user.password))));
+  return async () => {
+    if (now.isEnabled) await root.request('authDisable', {});
+    for (const user of now.users) {
+      const name = String(user.name);
+      if (!isIn(state.users, user)) await root.request('authUserDelete', { name });
+      else for (const role of user.roles) await root.request('authUserRevokeRole', { name, role });
+    }
+    await replaceRoles(root, now.roles, state.roles);
+    for (const add of additions) await add();
+    for (const { name, roles } of state.users) {
+      for (const role of roles)
+        await root.request('authUserGrantRole', { user: String(name), role });
+    }
+    if (state.isEnabled) await root.request('authEnable', {});
+  };
+}
+
+async function replaceRoles(
+  root: RootAccess,
+  present: readonly Role[],
+  wanted: readonly Role[],
+): Promise<void> {
+  for (const { name } of present) await root.request('authRoleDelete', { role: String(name) });
+  for (const role of wanted) {
+    const name = String(role.name);
+    await root.request('authRoleAdd', { name });
     for (const perm of role.keyPermission) {
-      await propose(member, 'authRoleGrantPermission', { name, perm });
+      await root.request('authRoleGrantPermission', { name, perm });
     }
   }
-  for (const user of state.users) {
-    const name = user.name.toString();
-    const hashedPassword = user.password.toString('base64');
-    await propose(member, 'authUserAdd', {
-      name,
-      password: '',
-      hashedPassword,
-      options: user.options,
-    });
-    for (const role of user.roles) await propose(member, 'authUserGrantRole', { user: name, role });
-  }
-  if (state.isEnabled) await propose(member, 'authEnable', {});
 }
 
 /** Returns a state that requires a login, and in which root has this password. */

@@ -1,6 +1,6 @@
 import { unknownOptions } from '../base/unknown-options.js';
 
-const SERVER_OPTIONS = ['flags', 'logger', 'port', 'tls', 'auth', 'storage'];
+const SERVER_OPTIONS = ['etcd', 'flags', 'logger', 'port', 'tls', 'auth', 'storage'];
 const OPTIONS = {
   startEtcd: [...SERVER_OPTIONS, 'snapshot'],
   useEtcd: [...SERVER_OPTIONS, 'snapshot'],
@@ -27,11 +27,13 @@ const ADVICE = {
 export function checkOptions(caller: keyof typeof OPTIONS, options: unknown): void {
   if (typeof options !== 'object' || options === null)
     throw new TypeError(`${caller} takes an object with options, not ${String(options)}`);
-  const { flags, port, members, storage, tls, auth } = options as Record<string, unknown>;
+  const { etcd, flags, port, members, storage, tls, auth } = options as Record<string, unknown>;
   const [unknown] = unknownOptions(`${caller} has no option`, options, OPTIONS[caller], ADVICE);
   if (unknown !== undefined) throw new TypeError(unknown);
   if (typeof storage === 'object' && typeof Object(storage).directory !== 'string')
     throw new TypeError(`"storage" of ${caller} names no directory; ${DIRECTORY}`);
+  if (etcd !== undefined && typeof etcd !== 'string')
+    throw new TypeError(`"etcd" of ${caller} is the path or the name of a program`);
   if (flags && !Array.isArray(flags))
     throw new TypeError(`"flags" of ${caller} is a list, such as ['--max-txn-ops=1024']`);
   for (const [name, value] of Object.entries(

@@ -51,12 +51,24 @@ export class ClientConnections {
     }
   }
 
+  /** Makes all connections silent until the returned function is called. Other faults stay. */
+  suspend(): () => void {
+    const wereSilent = new Set(this.#silent.keys());
+    if (this.#silencesNew) return () => {};
+    this.silence('all');
+    return () => this.#release((socket) => !wereSilent.has(socket));
+  }
+
   /** What was sent meanwhile arrives now, as it does when TCP repeats lost packets. */
   heal(): void {
-    const silent = [...this.#silent];
+    this.#release(() => true);
+  }
+
+  #release(isChosen: (socket: Socket) => boolean): void {
+    const chosen = [...this.#silent].filter(([socket]) => isChosen(socket));
     this.#silencesNew = false;
-    this.#silent.clear();
-    for (const [socket, release] of silent) if (!socket.destroyed) release();
+    for (const [socket] of chosen) this.#silent.delete(socket);
+    for (const [socket, release] of chosen) if (!socket.destroyed) release();
   }
 
   #forget(socket: Socket): void {

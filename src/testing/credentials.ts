@@ -23,6 +23,18 @@ export interface Credentials {
   readonly login: { readonly user: string; readonly password: string } | undefined;
 }
 
+export interface TestCertificates {
+  readonly serverFlags: readonly string[];
+  readonly client: ClientFiles;
+  /** Returns a further certificate of the same authority, as PEM, for which no file exists. */
+  issueFor(user: string): KeyPair;
+}
+
+export interface KeyPair {
+  readonly cert: string;
+  readonly key: string | Buffer;
+}
+
 /**
  * Writes the certificates of a new authority, a server and a client.
  * @param user the common name of the client
@@ -30,7 +42,7 @@ export interface Credentials {
 export async function writeCertificates(
   directory: string,
   user: string,
-): Promise<{ readonly serverFlags: readonly string[]; readonly client: ClientFiles }> {
+): Promise<TestCertificates> {
   const now = nodeClock.wallMillis();
   const authority = newAuthority('etcdkit test authority', VALID_DAYS, now);
   const write = async (name: string, text: string | Buffer): Promise<string> => {
@@ -38,12 +50,16 @@ export async function writeCertificates(
     await replaceFile(nodeFs, path, text);
     return path;
   };
-  const writePair = async (name: string, holder: Holder) => {
+  const pairOf = (holder: Holder): KeyPair => {
     const { certificate, key } = issue(authority, holder, VALID_DAYS, now);
     return {
-      cert: await write(`${name}.crt`, pemText('CERTIFICATE', certificate.raw)),
-      key: await write(`${name}.key`, key.export({ type: 'pkcs8', format: 'pem' })),
+      cert: pemText('CERTIFICATE', certificate.raw),
+      key: key.export({ type: 'pkcs8', format: 'pem' }),
     };
+  };
+  const writePair = async (name: string, holder: Holder) => {
+    const { cert, key } = pairOf(holder);
+    return { cert: await write(`${name}.crt`, cert), key: await write(`${name}.key`, key) };
   };
   const cacert = await write('ca.crt', pemText('CERTIFICATE', authority.certificate.raw));
   const { cert, key } = await writePair('server', SERVER);
@@ -55,5 +71,6 @@ export async function writeCertificates(
       '--client-cert-auth',
     ],
     client: { cacert, ...(await writePair('client', { commonName: user, names: [] })) },
+    issueFor: (commonName) => pairOf({ commonName, names: [] }),
   };
 }

@@ -31,7 +31,8 @@ export class DroppedReply {
   }
 }
 
-function hasWritten(path: string, request: Buffer, response: Uint8Array): boolean {
+/** Whether a successful call of a method that is not among `READS` has written. */
+export function hasWritten(path: string, request: Buffer, response: Uint8Array): boolean {
   if (path === SERVICES.kv.txn.path) return hasWrite(TxnResponse.decode(response));
   return IS_READ.get(path)?.(request) !== true;
 }

@@ -2,20 +2,21 @@ import { parseGoDuration, quoteGo } from '../base/go-format.js';
 import { ToolError } from '../base/tool-error.js';
 import type { DroppedReply } from './dropped-reply.js';
 import type { Majority } from './majority.js';
-import type { TestClock } from './test-clock.js';
-import type { TestServer } from './test-server.js';
+import type { ClockControl, Member } from './member.js';
 import type { StateControl } from './test-state.js';
 
 const NANOS_PER_MILLI = 1e6;
 
 /** The cluster, as faults use it. */
 export interface FaultTarget extends StateControl {
-  readonly members: readonly TestServer[];
+  readonly members: readonly Member[];
   readonly majority: Majority;
-  readonly clock: TestClock;
+  readonly clock: ClockControl;
   readonly droppedReply: DroppedReply;
-  member(name: string): TestServer;
-  startMembers(members: readonly TestServer[]): Promise<void>;
+  /** @throws ToolError if the fault cannot act on this kind of member */
+  requirePossible(fault: string, millis: number): void;
+  member(name: string): Member;
+  startMembers(members: readonly Member[]): Promise<void>;
   partition(one: string, other: string): void;
   isolate(member: string): void;
   heal(): void;
@@ -23,12 +24,13 @@ export interface FaultTarget extends StateControl {
   restore(): Promise<void>;
   /** Returns whether there were any. */
   expireLeases(): Promise<boolean>;
+  expireTokens(): Promise<void>;
 }
 
 interface FaultCall {
   readonly cluster: FaultTarget;
   /** The members that were named, or else all. */
-  readonly members: readonly TestServer[];
+  readonly members: readonly Member[];
   /** The value of DURATION. */
   readonly millis: number;
   warn(text: string): void;
@@ -59,10 +61,8 @@ const FAULTS = {
     parameters: [],
     effect: 'all logins end',
     async make({ cluster, members, warn }) {
-      // A member that has yet to apply a login would give it a full lifetime.
-      await cluster.majority.settle();
-      for (const member of members) member.expireTokens();
-      if (members.every(({ member }) => member?.auth.enabled === false)) {
+      await cluster.expireTokens();
+      if (!members.some(({ requiresLogin }) => requiresLogin)) {
         warn('there was no login, because authentication is off');
       }
     },
@@ -71,7 +71,6 @@ const FAULTS = {
     parameters: ['[MEMBER]'],
     effect: 'client connections are closed; new ones work',
     make({ members }) {
-      requireOwnSockets(members);
       for (const { clients } of members) clients.close();
     },
   },
@@ -88,8 +87,7 @@ const FAULTS = {
   'drop-reply': {
     parameters: [],
     effect: 'the next write is applied, but its connection breaks',
-    make({ cluster, members }) {
-      requireOwnSockets(members);
+    make({ cluster }) {
       cluster.droppedReply.isDue = true;
     },
   },
@@ -137,8 +135,6 @@ const FAULTS = {
     parameters: ['DURATION', '[MEMBER]'],
     effect: 'each write to the disk takes that much longer',
     make({ members, millis }) {
-      if (millis > 0 && members.some(({ config }) => config.unsafeNoFsync))
-        throw new ToolError('failed', 'with --unsafe-no-fsync no write waits for the disk');
       for (const member of members) member.slowDisk(millis);
     },
   },
@@ -190,7 +186,8 @@ export interface FaultControl {
   /**
    * Makes a fault with the words of `etcdkit fault`, as in `fault('kill', 'leader')`. Resolves when
    * it has taken effect.
-   * @throws Error if a word is invalid, or if the fault needs a majority and there is none
+   * @throws Error if a word is invalid, if the fault needs a majority and there is none, or if it
+   *   cannot act on a real etcd
    */
   fault(name: FaultName, ...args: readonly string[]): Promise<FaultResult>;
 }
@@ -222,7 +219,7 @@ export async function makeFault(
 ): Promise<FaultResult> {
   requireFault(name, args);
   const { parameters, make }: Fault = FAULTS[name];
-  const named: TestServer[] = [];
+  const named: Member[] = [];
   const chosen: string[] = [];
   let millis = 0;
   for (const [at, word] of args.entries()) {
@@ -231,15 +228,14 @@ export async function makeFault(
     } else if (word === 'leader' || word === 'follower') {
       const taken = [...args, ...chosen];
       const member =
-        word === 'leader'
-          ? (await cluster.majority.leader()).server
-          : await follower(cluster, taken);
+        word === 'leader' ? await cluster.majority.leader() : await follower(cluster, taken);
       named.push(member);
       chosen.push(member.name);
     } else {
       named.push(cluster.member(word));
     }
   }
+  cluster.requirePossible(name, millis);
   let warning: string | undefined;
   const warn = (text: string): void => {
     warning = text;
@@ -249,15 +245,11 @@ export async function makeFault(
 }
 
 /** Returns a member that follows the leader, and whose name is not among `taken`. */
-async function follower(
-  { members, majority }: FaultTarget,
-  taken: readonly string[],
-): Promise<TestServer> {
+async function follower({ majority }: FaultTarget, taken: readonly string[]): Promise<Member> {
   const leader = await majority.leader();
-  const reached = majority.around(leader.member).filter(({ member }) => member !== leader.member);
-  const found = members.find(
-    ({ name, running }) => running && reached.includes(running) && !taken.includes(name),
-  );
+  const found = majority
+    .around(leader)
+    .find((each) => each !== leader && !taken.includes(each.name));
   if (found === undefined) throw new ToolError('failed', 'the cluster has no follower');
   return found;
 }
@@ -273,24 +265,13 @@ function millisOf(text: string): number {
 }
 
 /** The leader goes last, because it would otherwise wait for a stopping member to take over. */
-async function stopInTurn(members: readonly TestServer[]): Promise<void> {
-  for (const server of members.filter(({ member }) => !member?.isLeader)) await server.stop();
-  for (const server of members) await server.stop();
+async function stopInTurn(members: readonly Member[]): Promise<void> {
+  for (const member of members.filter(({ isLeader }) => !isLeader)) await member.stop();
+  for (const member of members) await member.stop();
 }
 
-function silence(members: readonly TestServer[], which: 'all' | 'open'): void {
-  requireOwnSockets(members);
+function silence(members: readonly Member[], which: 'all' | 'open'): void {
   for (const { clients } of members) clients.silence(which);
-}
-
-/** Other threads and node:http2 take connections out of the reach of faults. */
-function requireOwnSockets(members: readonly TestServer[]): void {
-  if (members.some(({ config }) => config.threads || config.grpcTransport === 'grpc-js')) {
-    throw new ToolError(
-      'failed',
-      'this fault does not work with --threads or --grpc-transport=grpc-js',
-    );
-  }
 }
 
 function invalid(message: string): ToolError {

@@ -1,7 +1,7 @@
 import { quoteGo } from '../base/go-format.js';
 import { ToolError } from '../base/tool-error.js';
 import type { Credentials } from './credentials.js';
-import type { TestServer } from './test-server.js';
+import type { Member } from './member.js';
 
 export const FAULT_VARIABLE = 'ETCDKIT_FAULT_URL';
 
@@ -58,7 +58,7 @@ export class ProgramEnvironment {
 
   variables(
     inherited: Readonly<Environment>,
-    { members, tls, login }: Credentials & { readonly members: readonly TestServer[] },
+    { members, tls, login }: Credentials & { readonly members: readonly Member[] },
     faultUrl: string,
   ): Environment {
     const { endpoint = '', url = '' } = members[0] ?? {};
@@ -77,7 +77,7 @@ export class ProgramEnvironment {
     for (const name of foreign) delete variables[`ETCDCTL_${name}`];
     // etcdctl would ask for the password of a login that this server does not need.
     const hasPassword = inherited.ETCDCTL_PASSWORD || inherited.ETCDCTL_USER?.includes(':');
-    if (!hasPassword && !members[0]?.member?.auth.enabled) delete variables.ETCDCTL_USER;
+    if (!hasPassword && !members[0]?.requiresLogin) delete variables.ETCDCTL_USER;
     // Not all clients accept URLs.
     const own = { endpoints: url.startsWith('http:') ? endpoints : urls, ...tls, ...login };
     for (const [name, value] of Object.entries(own))

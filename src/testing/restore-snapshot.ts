@@ -15,10 +15,17 @@ import { MemoryBackend, type MemoryDisk } from '../storage/backend/memory.js';
 import { endsWithPage } from '../storage/snap/snapshot-checksum.js';
 import { planChanges } from '../tools/files/snapshot-restore/restored-rows.js';
 import {
+  type RestoreFormat,
   restoreSnapshot,
   writeRestoredLog,
 } from '../tools/files/snapshot-restore/snapshot-restore.js';
 import { memberState } from '../tools/replay/latest/member-state.js';
+
+/** Where the files of a member are, and which cluster it founds. */
+export type MemberPlace = Pick<
+  ServerConfig,
+  'name' | 'dataDir' | 'walDir' | 'initialCluster' | 'initialClusterToken'
+>;
 
 /**
  * Creates the data directory of a member from a file that `snapshot save` wrote, from a member's
@@ -26,7 +33,11 @@ import { memberState } from '../tools/replay/latest/member-state.js';
  * @throws ShortfallError if a data directory may lack its last changes; the errors of
  *   `restoreSnapshot`
  */
-export async function restoreMember(source: string, config: ServerConfig): Promise<void> {
+export async function restoreMember(
+  source: string,
+  config: MemberPlace,
+  format: RestoreFormat,
+): Promise<void> {
   const cleanups = new CleanupStack();
   try {
     const { path, shortfalls } = await memberState(nodeFs, source, {
@@ -34,13 +45,17 @@ export async function restoreMember(source: string, config: ServerConfig): Promi
         (await cleanups.own(temporaryDirectory('etcdkit-testing-'), (made) => made.remove())).path,
     });
     requireNoShortfall(shortfalls);
-    await restoreFile(path, config);
+    await restoreFile(path, config, format);
   } finally {
     await cleanups.unwind();
   }
 }
 
-async function restoreFile(path: string, config: ServerConfig): Promise<void> {
+async function restoreFile(
+  path: string,
+  config: MemberPlace,
+  format: RestoreFormat,
+): Promise<void> {
   const size = (await nodeFs.stat(path))?.size ?? 0;
   await restoreSnapshot({
     fs: nodeFs,
@@ -50,7 +65,7 @@ async function restoreFile(path: string, config: ServerConfig): Promise<void> {
     dataDirectory: config.dataDir,
     walDirectory: memberDirectories(config.dataDir, config.walDir ?? '').wal,
     cluster: clusterOf(config),
-    format: 'etcdkit',
+    format,
     skipsHashCheck: endsWithPage(size),
     bumpRevision: 0n,
     initialMemoryMapBytes: 0n,
@@ -61,11 +76,25 @@ async function restoreFile(path: string, config: ServerConfig): Promise<void> {
  * Replaces the files of a stopped member with those that `snapshot restore` makes of these rows.
  * @param memory holds the database, unless it is a file
  */
-export async function restoreRows(
+export function restoreRows(
   rows: () => Iterable<RowBatch>,
-  config: ServerConfig,
+  config: MemberPlace,
   fs: Fs,
   memory: MemoryDisk | undefined,
+): Promise<void> {
+  return replaceFiles(rows, config, fs, async (restored, snapDirectory) => {
+    if (memory === undefined)
+      await createLmdbDatabase(fs, join(snapDirectory, 'db.lmdb'), restored);
+    else await new MemoryBackend({ disk: memory }).replaceWith(restored);
+  });
+}
+
+/** Like {@link restoreRows}, for a database of any format. */
+export async function replaceFiles(
+  rows: () => Iterable<RowBatch>,
+  config: MemberPlace,
+  fs: Fs,
+  writeDatabase: (rows: RowBatch[], snapDirectory: string) => Promise<void>,
 ): Promise<void> {
   const cluster = clusterOf(config);
   const batches = [...rows()];
@@ -83,12 +112,11 @@ export async function restoreRows(
   }
   await fs.removeTree(directories.member);
   await makeDirectories(fs, directories);
-  if (memory === undefined) await createLmdbDatabase(fs, join(snapDirectory, 'db.lmdb'), restored);
-  else await new MemoryBackend({ disk: memory }).replaceWith(restored);
+  await writeDatabase(restored, snapDirectory);
   await writeRestoredLog({ fs, clock: nodeClock, walDirectory, snapDirectory }, cluster);
 }
 
-function clusterOf({ name, initialCluster, initialClusterToken: token }: ServerConfig): NewMember {
+function clusterOf({ name, initialCluster, initialClusterToken: token }: MemberPlace): NewMember {
   const peerUrls = new Map(
     [...initialCluster].map(([member, urls]) => [member, urls.map(({ text }) => text)]),
   );

@@ -1,6 +1,6 @@
 import { ActionQueue } from './action-queue.js';
 import type { Cluster } from './cluster.js';
-import type { Checkpoint } from './test-state.js';
+import type { Checkpoint } from './root-access.js';
 
 /** A test as its runner describes it. Only node:test does, and has subtests. */
 type Test = { readonly fullName?: string } | undefined;

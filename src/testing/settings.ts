@@ -12,6 +12,8 @@ import type { ConsoleLogger } from './console-logger.js';
 const MAX_MEMBERS = 7;
 const MAX_PORT = 65_535;
 export const LOOPBACK = '127.0.0.1';
+/** Names the real etcd that is run if no option does. */
+export const ETCD_VARIABLE = 'ETCDKIT_ETCD';
 /** All members are in one process, so the timeouts can be shorter than the defaults. */
 const TIMING = ['--heartbeat-interval=50', '--election-timeout=500'];
 
@@ -29,6 +31,11 @@ const USUAL_WARNING =
 
 /** The options that `startEtcd`, `startCluster` and `useEtcd` share. */
 export interface ServerOptions {
+  /**
+   * The path or name of a real etcd, 3.4 or later, to run in place of etcdkit's server. Default: the
+   * variable `ETCDKIT_ETCD`. An empty text stands for etcdkit's server.
+   */
+  readonly etcd?: string | undefined;
   /** Additional flags of each server, e.g. `['--max-txn-ops=1024']`. */
   readonly flags?: readonly string[] | undefined;
   /** Receives the log lines, e.g. `console`. By default nothing is logged. */
@@ -51,7 +58,6 @@ export interface SettingsRequest extends ServerOptions {
 
 /** What has been set aside for the members. A port that is missing is chosen by the system. */
 export interface Resources {
-  readonly clientPorts: readonly number[];
   readonly peerPorts: readonly number[];
   readonly temporaryDirectory?: string | undefined;
   readonly tlsFlags?: readonly string[] | undefined;
@@ -73,6 +79,8 @@ class OptionRangeError extends RangeError {
  */
 export class TestSettings {
   readonly names: readonly string[];
+  /** Empty if the system chooses the ports. */
+  readonly clientPorts: readonly number[];
   readonly isOnDisk: boolean;
   /** Complete after {@link configOf}. */
   readonly warnings = new Set<string>();
@@ -99,6 +107,7 @@ export class TestSettings {
       count === 1 && (members === 'standalone' || this.isSet('name'))
         ? [this.#flags.get('name')]
         : Array.from({ length: count }, (_, index) => `m${index + 1}`);
+    this.clientPorts = port ? this.names.map((_, index) => port + index) : [];
     this.#refuseConflicts();
     const needsDisk = this.#given(NEEDS_DISK).filter((name) => this.#flags.values[name] !== '-');
     this.isOnDisk =
@@ -126,7 +135,7 @@ export class TestSettings {
     const name = this.names[index] ?? '';
     const argv = [
       `--name=${name}`,
-      ...this.#clientFlags(resources.clientPorts[index] ?? 0),
+      ...this.#clientFlags(this.clientPorts[index] ?? 0),
       ...this.#peerFlags(index, resources.peerPorts),
       ...(resources.tlsFlags ?? []),
       ...(this.#request.flags ?? []),

@@ -2,9 +2,8 @@ import { checkOptions } from './check-options.js';
 import { Cluster } from './cluster.js';
 import type { Credentials } from './credentials.js';
 import type { FaultControl } from './faults.js';
+import type { ClockControl, TestMember } from './member.js';
 import type { ServerOptions } from './settings.js';
-import type { TestClock } from './test-clock.js';
-import type { TestMember } from './test-server.js';
 import type { StateControl } from './test-state.js';
 
 const DEFAULT_MEMBERS = 3;
@@ -29,7 +28,7 @@ export interface TestCluster extends StateControl, FaultControl, Credentials {
   /** The member that leads the cluster; undefined during an election. */
   readonly leader: TestMember | undefined;
   /** The clock that all members share. */
-  readonly clock: Pick<TestClock, 'advance'>;
+  readonly clock: ClockControl;
   /** Cuts the connections between two members, given by their names or positions. */
   partition(one: string | number, other: string | number): void;
   /** Cuts a member's connections to all other members. Clients can still reach the member. */
@@ -42,7 +41,7 @@ export interface TestCluster extends StateControl, FaultControl, Credentials {
 }
 
 /**
- * Starts a cluster in this process, on free ports of the loopback interface.
+ * Starts a cluster on free ports of the loopback interface.
  * @throws Error if a flag or the number of members is invalid
  */
 export async function startCluster(options: StartClusterOptions = {}): Promise<TestCluster> {

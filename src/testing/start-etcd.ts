@@ -2,9 +2,8 @@ import { checkOptions } from './check-options.js';
 import { Cluster } from './cluster.js';
 import type { Credentials } from './credentials.js';
 import type { FaultControl } from './faults.js';
+import type { ClockControl, ServerFaults } from './member.js';
 import type { ServerOptions } from './settings.js';
-import type { TestClock } from './test-clock.js';
-import type { ServerFaults } from './test-server.js';
 import type { StateControl } from './test-state.js';
 
 export interface StartEtcdOptions extends ServerOptions {
@@ -21,7 +20,7 @@ export interface StartEtcdOptions extends ServerOptions {
 /** A running server, the only member of its cluster. */
 export interface TestEtcd extends ServerFaults, StateControl, FaultControl, Credentials {
   /** The server's clock. `await clock.advance('30s')` moves it forward by 30 seconds. */
-  readonly clock: Pick<TestClock, 'advance'>;
+  readonly clock: ClockControl;
   /** Stops the server and deletes its temporary directory. Further calls do nothing. */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;

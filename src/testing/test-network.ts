@@ -10,7 +10,7 @@ export class TestNetwork {
   /** The sockets of each link, with the ports to which they connect. */
   readonly #sockets = new Map<string, Map<Socket, number>>();
 
-  constructor(names: ReadonlyMap<number, string>) {
+  constructor(names: ReadonlyMap<number, string> = new Map()) {
     this.#names = names;
   }
 
@@ -18,14 +18,19 @@ export class TestNetwork {
   connectFrom(name: string): (options: NetConnectOpts) => Socket {
     return (options) => {
       const port = 'port' in options ? options.port : 0;
-      const link = linkOf(name, this.#names.get(port) ?? '');
-      if (this.#cut.has(link)) return unreachable();
-      const socket = connect(options);
-      const sockets = this.#sockets.get(link) ?? new Map();
-      this.#sockets.set(link, sockets.set(socket, port));
-      socket.once('close', () => sockets.delete(socket));
-      return socket;
+      const other = this.#names.get(port) ?? '';
+      return this.isCut(name, other)
+        ? unreachable()
+        : this.add(name, other, connect(options), port);
     };
+  }
+
+  /** Makes a socket part of the link between two members, so that a cut closes it. */
+  add(one: string, other: string, socket: Socket, port = 0): Socket {
+    const link = linkOf(one, other);
+    const sockets = this.#sockets.get(link) ?? new Map();
+    this.#sockets.set(link, sockets.set(socket, port));
+    return socket.once('close', () => sockets.delete(socket));
   }
 
   /** Whether a connection that a member has accepted comes from one of the members. */

@@ -1,33 +1,22 @@
-import { type KeyText, keyBytes, keyText } from '../base/bytes.js';
 import { ToolError } from '../base/tool-error.js';
-import type { LocalMember } from '../member/local-member.js';
 import { isEtcdError } from '../protocol/proto/errors.js';
 import { AlarmRequest_AlarmAction, AlarmType } from '../protocol/proto/gen/etcdserverpb/rpc.js';
-import { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
-import { keyOf } from '../protocol/proto/hot/key-value.js';
-import type { BackendSnapshot, RowBatch } from '../storage/backend/backend.js';
-import { snapshotRows } from '../storage/backend/row-source.js';
-import { FROM_KEY } from '../storage/mvcc/key-range.js';
-import { isTombstoneKey } from '../storage/mvcc/revision-key.js';
-import type { MvccStore } from '../storage/mvcc/store.js';
-import {
-  type AuthState,
-  NO_AUTH,
-  readAuthState,
-  restoreAuthState,
-  withRoot,
-} from './auth-state.js';
+import { nodePlatform } from '../server/platform.js';
+import { prepareAuthState, ROOT, withRoot } from './auth-state.js';
 import type { Majority } from './majority.js';
-import { propose } from './propose.js';
+import type { Member } from './member.js';
+import { type AuthState, type Checkpoint, NO_AUTH, type RootAccess } from './root-access.js';
 
-const FIRST_KEY = Buffer.alloc(0);
+const EMPTY = Buffer.alloc(0);
 /** Selects all keys when it is used as both key and range end. */
 const ALL_KEYS = Buffer.alloc(1);
 /** The key that `compact` writes and deletes. */
 const SCRATCH_KEY = 'etcdkit-fault-compact';
 const PLAIN_PUT = { prevKv: false, ignoreValue: false, ignoreLease: false };
-/** Requests that are proposed together. A member refuses requests when thousands are waiting. */
-const MAX_PROPOSALS = 500;
+/** Requests that are made together. A member refuses requests when thousands are waiting. */
+const MAX_REQUESTS = 500;
+/** The lowest cost, so that logins are fast. The password is random and short-lived. */
+const BCRYPT_COST = 4;
 
 /**
  * Methods that change the data between tests. Clients see the changes as if another client had made
@@ -50,88 +39,85 @@ export interface StateControl {
   compact(): Promise<void>;
 }
 
-export interface Checkpoint {
-  readonly revision: number;
-  /** The database at the checkpoint, for a restore or if the history is compacted later. */
-  readonly rows: () => Iterable<RowBatch>;
-  /** The time to live of each lease, in seconds. */
-  readonly leases: ReadonlyMap<bigint, number>;
-  readonly auth: AuthState;
-}
-
 /**
  * Changes the data through ordinary requests, so that the revision keeps increasing and watchers
  * receive the changes.
  */
 export class TestState {
   readonly #majority: Majority;
-  readonly #isOnDisk: boolean;
   lastCheckpoint: Checkpoint | undefined;
   /** What is left after a reset. */
   #emptyAuth = NO_AUTH;
+  readonly #passwords = new Map<string, string>();
   /**
    * The revision after the last reset or rollback. The next reset or rollback removes the history
    * before this revision.
    */
   #endRevision = 0;
 
-  constructor(majority: Majority, isOnDisk: boolean) {
+  constructor(majority: Majority) {
     this.#majority = majority;
-    this.#isOnDisk = isOnDisk;
   }
 
   /** Turns authentication on, with a user root that outlasts resets. */
-  requireLogin(passwordHash: string): Promise<void> {
-    this.#emptyAuth = withRoot(NO_AUTH, passwordHash);
-    return this.#majority.atLeader((member) =>
-      restoreAuthState(member, withRoot(readAuthState(member), passwordHash)),
-    );
+  async requireLogin(password: string): Promise<void> {
+    const hash = await nodePlatform.passwordHasher.hash(password, BCRYPT_COST);
+    this.#passwords.set(hash, password);
+    await this.#majority.atLeader(async (root) => {
+      const logIn = await this.#prepareAuth(root, withRoot(await root.authState(), hash));
+      await logIn();
+      // etcd 3.4 takes only the password, and makes a hash of its own.
+      const { users } = await root.authState();
+      const stored = String(users.find(({ name }) => String(name) === ROOT)?.password);
+      this.#passwords.set(stored, password);
+      this.#emptyAuth = withRoot(NO_AUTH, stored);
+    });
   }
 
   reset(): Promise<void> {
-    return this.#majority.atLeader(async (member) => {
-      const wasFull = await clearAlarms(member);
-      if (member.store.keys > 0) {
-        await propose(member, 'deleteRange', { key: ALL_KEYS, rangeEnd: ALL_KEYS, prevKv: false });
-      }
-      await restoreLeases(member, new Map());
-      await restoreAuthState(member, this.#emptyAuth);
-      await this.#removeHistory(member, wasFull);
+    return this.#majority.atLeader(async (root, leader) => {
+      const restoreAuth = await this.#prepareAuth(root, this.#emptyAuth);
+      const wasFull = await clearAlarms(root);
+      await root.request('deleteRange', { key: ALL_KEYS, rangeEnd: ALL_KEYS, prevKv: false });
+      await restoreLeases(root, new Map());
+      await restoreAuth();
+      await this.#removeHistory(leader, wasFull);
     });
   }
 
   /** @param maxCopiedBytes no checkpoint is made of a larger database on disk */
   checkpoint(maxCopiedBytes = Number.POSITIVE_INFINITY): Promise<void> {
-    return this.#majority.atLeader(async (member) => {
-      if (this.#isOnDisk && member.backend.size().inUse > maxCopiedBytes) return;
-      await this.#remember(member);
+    return this.#majority.atLeader(async (root, { dataDirectory }) => {
+      if (dataDirectory !== undefined && (await root.usedBytes()) > maxCopiedBytes) return;
+      this.lastCheckpoint = await root.checkpoint();
     });
   }
 
   async rollback(): Promise<void> {
     const checkpoint = this.#requireCheckpoint();
-    await this.#majority.atLeader(async (member) => {
-      const { store } = member;
-      const earlier = earlierRows(store, checkpoint);
-      const wasFull = await clearAlarms(member);
-      const deletions: Buffer[] = [];
-      const puts: KeyValue[] = [];
-      for (const [key, row] of earlier) {
-        const current = store.keyValueAt(key, store.currentRevision);
-        if (row !== undefined && current?.equals(row)) continue;
-        if (current !== undefined) deletions.push(keyBytes(key));
-        if (row !== undefined) puts.push(KeyValue.decode(row));
-      }
-      await inBatches(deletions, (key) => deleteKey(member, key));
-      await restoreLeases(member, checkpoint.leases);
+    await this.#majority.atLeader(async (root, leader) => {
+      const restoreAuth = await this.#prepareAuth(root, checkpoint.auth);
+      const { current, earlier } = await root.changesSince(checkpoint);
+      const wasFull = await clearAlarms(root);
+      for (const keys of batchesOf(current))
+        await Promise.all(keys.map((key) => deleteKey(root, key)));
+      // A real etcd takes no key or lease while its database is too large.
+      if (wasFull) await this.#removeHistory(leader, wasFull);
+      await restoreLeases(root, checkpoint.leases);
       // Locks and elections depend on the order in which keys were created.
-      puts.sort((a, b) => a.createRevision - b.createRevision);
-      await inBatches(puts, ({ key, value, lease }) =>
-        propose(member, 'put', { key, value, lease, ...PLAIN_PUT }),
-      );
-      await restoreAuthState(member, checkpoint.auth);
-      await this.#removeHistory(member, wasFull);
-      await this.#remember(member);
+      earlier.sort((a, b) => a.createRevision - b.createRevision);
+      for (const keys of batchesOf(earlier)) {
+        await root.inOrder(
+          keys.map(
+            ({ key, value, lease }) =>
+              () =>
+                root.request('put', { key, value, lease, ...PLAIN_PUT }),
+          ),
+        );
+      }
+      await restoreAuth();
+      await this.#removeHistory(leader, false);
+      this.lastCheckpoint = await root.checkpoint();
     });
   }
 
@@ -146,27 +132,26 @@ export class TestState {
    * at R + 2 or later.
    */
   async compact(): Promise<void> {
-    const suspended: (() => void)[] = [];
+    const resumptions: (() => void)[] = [];
     try {
-      await this.#majority.atLeader(async (member) => {
-        const { store } = member;
+      await this.#majority.atLeader(async (root, leader) => {
         // Watches still get what was written before this call.
-        await this.#majority.whenApplied(member, 'all');
-        for (const { watches } of this.#majority.around(member)) suspended.push(watches.suspend());
-        await addTwoRevisions(member);
-        await propose(member, 'compaction', { revision: store.currentRevision, physical: false });
+        await this.#majority.whenApplied(leader, 'all');
+        for (const member of this.#majority.around(leader))
+          resumptions.push(member.cutOffWatches());
+        await root.compact(await addTwoRevisions(root));
       }, 'all');
     } finally {
-      for (const resume of suspended) resume();
+      for (const resume of resumptions.reverse()) resume();
     }
   }
 
   /** Revokes all leases, as the leader does when their time is over. Returns whether there were any. */
   async expireLeases(): Promise<boolean> {
     let hadLeases = false;
-    await this.#majority.atLeader((member) => {
-      hadLeases ||= member.lessor.size > 0;
-      return restoreLeases(member, new Map());
+    await this.#majority.atLeader(async (root) => {
+      hadLeases ||= (await root.leases()).length > 0;
+      await restoreLeases(root, new Map());
     });
     return hadLeases;
   }
@@ -176,14 +161,8 @@ export class TestState {
     return this.lastCheckpoint;
   }
 
-  async #remember(member: LocalMember): Promise<void> {
-    const { store, backend, lessor } = member;
-    const revision = store.currentRevision;
-    const leases = new Map(lessor.list().map(({ id, ttlSeconds }) => [id, ttlSeconds]));
-    const auth = readAuthState(member);
-    const snapshot = await backend.snapshot();
-    const rows = this.#isOnDisk ? copyOf(snapshot) : () => snapshotRows(snapshot);
-    this.lastCheckpoint = { revision, leases, auth, rows };
+  #prepareAuth(root: RootAccess, state: AuthState): Promise<() => Promise<void>> {
+    return prepareAuthState(root, state, this.#passwords);
   }
 
   /**
@@ -191,127 +170,78 @@ export class TestState {
    * not grow with each test. Later history is kept so that watches can resume after a lost
    * connection. If the NOSPACE alarm was active, compacts all history and defragments the members.
    */
-  async #removeHistory(member: LocalMember, wasFull: boolean): Promise<void> {
-    const { currentRevision, compactRevision } = member.store;
-    const revision = wasFull ? currentRevision : this.#endRevision;
-    this.#endRevision = currentRevision;
-    if (revision > Math.max(1, compactRevision)) {
-      await propose(member, 'compaction', { revision, physical: false });
-    }
+  async #removeHistory(leader: Member, wasFull: boolean): Promise<void> {
+    const root = leader.asRoot();
+    const current = await root.revision();
+    const revision = wasFull ? current : this.#endRevision;
+    this.#endRevision = current;
+    if (revision > 1) await root.compact(revision);
     if (!wasFull) return;
-    await this.#majority.whenApplied(member, 'all');
-    for (const { member: each } of this.#majority.around(member)) {
-      await each.store.whenCompactionsEnd();
-      await each.defragment();
-    }
+    await this.#majority.whenApplied(leader, 'all');
+    for (const member of this.#majority.around(leader)) await member.asRoot().defragment();
   }
 }
 
-/** Copies the rows into memory, because a server closes its database file when it stops. */
-function copyOf(snapshot: BackendSnapshot): Checkpoint['rows'] {
-  try {
-    const batches = [...snapshotRows(snapshot)];
-    return () => batches;
-  } finally {
-    snapshot.close();
-  }
+function batchesOf<Item>(items: readonly Item[]): Item[][] {
+  return Array.from({ length: Math.ceil(items.length / MAX_REQUESTS) }, (_, at) =>
+    items.slice(at * MAX_REQUESTS, (at + 1) * MAX_REQUESTS),
+  );
 }
 
-async function inBatches<Item>(
-  items: readonly Item[],
-  request: (item: Item) => Promise<unknown>,
-): Promise<void> {
-  for (let at = 0; at < items.length; at += MAX_PROPOSALS) {
-    await Promise.all(items.slice(at, at + MAX_PROPOSALS).map(request));
-  }
+function deleteKey(root: RootAccess, key: Buffer): Promise<unknown> {
+  return root.request('deleteRange', { key, rangeEnd: EMPTY, prevKv: false });
 }
 
-function deleteKey(member: LocalMember, key: Buffer): Promise<unknown> {
-  return propose(member, 'deleteRange', { key, rangeEnd: FIRST_KEY, prevKv: false });
-}
-
-/** Writes and deletes a key that does not exist. Alarms, which would refuse that, are raised again. */
-async function addTwoRevisions(member: LocalMember): Promise<void> {
-  const { store } = member;
-  let name = SCRATCH_KEY;
-  while (store.keyValueAt(name, store.currentRevision) !== undefined) name += '+';
-  const key = keyBytes(name);
-  const alarms = member.alarms.list(AlarmType.NOSPACE);
+/**
+ * Writes and deletes a key that does not exist, and returns the revision after that. Alarms, which
+ * would refuse the write, are raised again.
+ */
+async function addTwoRevisions(root: RootAccess): Promise<number> {
+  let key = Buffer.from(SCRATCH_KEY);
+  while (await root.has(key)) key = Buffer.from(`${key}+`);
+  const before = await root.revision();
+  const alarms = (await root.alarms()).filter(({ alarm }) => alarm === AlarmType.NOSPACE);
   const setAlarms = (action: AlarmRequest_AlarmAction) =>
-    alarms.map((alarm) => propose(member, 'alarm', { action, ...alarm }));
-  await Promise.all([
+    alarms.map((alarm) => () => root.request('alarm', { action, ...alarm }));
+  await root.inOrder([
     ...setAlarms(AlarmRequest_AlarmAction.DEACTIVATE),
-    propose(member, 'put', { key, value: FIRST_KEY, lease: 0n, ...PLAIN_PUT }).catch(
-      (error: unknown) => {
-        // As in etcd, the write that exceeds the quota is applied all the same.
-        if (!isEtcdError(error, 'NoSpace')) throw error;
-      },
-    ),
-    deleteKey(member, key),
+    () =>
+      root
+        .request('put', { key, value: EMPTY, lease: 0n, ...PLAIN_PUT })
+        .catch((error: unknown) => {
+          // A write that exceeds the quota may be applied all the same. The revision tells.
+          if (!isEtcdError(error, 'NoSpace')) throw error;
+        }),
+    () => deleteKey(root, key),
     ...setAlarms(AlarmRequest_AlarmAction.ACTIVATE),
   ]);
+  const after = await root.revision();
+  if (after >= before + 2) return after;
+  const message = 'compact needs two writes, which etcd refuses because its database is full';
+  throw new ToolError('failed', message);
 }
 
 /** Clears all alarms. Returns whether the NOSPACE alarm was active. */
-async function clearAlarms(member: LocalMember): Promise<boolean> {
-  const wasFull = member.alarms.has(AlarmType.NOSPACE);
+async function clearAlarms(root: RootAccess): Promise<boolean> {
+  const alarms = await root.alarms();
   const action = AlarmRequest_AlarmAction.DEACTIVATE;
-  for (const alarm of member.alarms.list(AlarmType.NONE)) {
-    await propose(member, 'alarm', { action, ...alarm });
-  }
-  return wasFull;
+  for (const alarm of alarms) await root.request('alarm', { action, ...alarm });
+  return alarms.some(({ alarm }) => alarm === AlarmType.NOSPACE);
 }
 
 /**
  * Revokes the leases that are not in `leases`. Each lease in `leases` is renewed, or granted again
  * if it no longer exists.
  */
-async function restoreLeases(
-  member: LocalMember,
-  leases: ReadonlyMap<bigint, number>,
-): Promise<void> {
-  const { lessor } = member;
-  const revoked = lessor.list().filter(({ id }) => !leases.has(id));
-  await inBatches(revoked, ({ id }) =>
-    propose(member, 'leaseRevoke', { ID: id }).catch((error: unknown) => {
+async function restoreLeases(root: RootAccess, leases: ReadonlyMap<bigint, number>): Promise<void> {
+  const revoke = (ID: bigint) =>
+    root.request('leaseRevoke', { ID }).catch((error: unknown) => {
       // The lease may have ended meanwhile.
       if (!isEtcdError(error, 'LeaseNotFound')) throw error;
-    }),
-  );
+    });
+  const revoked = (await root.leases()).filter((id) => !leases.has(id));
+  for (const ids of batchesOf(revoked)) await Promise.all(ids.map(revoke));
   for (const [ID, TTL] of leases) {
-    if (lessor.has(ID)) lessor.renew(ID);
-    else await propose(member, 'leaseGrant', { ID, TTL });
+    if (!(await root.renew(ID))) await root.request('leaseGrant', { ID, TTL });
   }
-}
-
-/**
- * Returns the keys that may have changed since a checkpoint, with their rows at that time. The row
- * is undefined if the key did not exist.
- */
-function earlierRows(
-  store: MvccStore,
-  { revision, rows }: Checkpoint,
-): ReadonlyMap<KeyText, Buffer | undefined> {
-  const earlier = new Map<KeyText, Buffer | undefined>();
-  if (store.compactRevision <= revision) {
-    for (const { events } of store.changesFrom(revision + 1)) {
-      for (const { key } of events) {
-        if (!earlier.has(key)) earlier.set(key, store.keyValueAt(key, revision));
-      }
-    }
-    return earlier;
-  }
-  // Some of the changes have been compacted, so return all keys.
-  for (const { key } of store.reader.select('', FROM_KEY, store.currentRevision, 0)) {
-    earlier.set(key, undefined);
-  }
-  for (const batch of rows()) {
-    if (batch.bucket !== 'key') continue;
-    for (const [rowKey, row] of batch.rows) {
-      // An empty row only marks a raised revision.
-      if (row.length > 0)
-        earlier.set(keyText(keyOf(row)), isTombstoneKey(rowKey) ? undefined : row);
-    }
-  }
-  return earlier;
 }

@@ -1,27 +1,14 @@
-import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
-import { execa } from 'execa';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import Exec from '../../src/commands/exec.js';
 import Fault from '../../src/commands/fault.js';
 import { startEtcd } from '../../src/testing.js';
-import { binaryPath } from '../support/binary.js';
 import { freePort } from '../support/loopback.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 import { clientOf, started } from '../testing/support.js';
-
-/** Returns a directory, and a function that runs a shell script there under `exec`. */
-async function workplace(variables: Record<string, string> = {}) {
-  const cwd = await tempDir();
-  symlinkSync(binaryPath('etcdkit'), join(cwd, 'etcdkit'));
-  const patience = { ETCDCTL_DIAL_TIMEOUT: '60s', ETCDCTL_COMMAND_TIMEOUT: '60s' };
-  const env = { PATH: `${cwd}${delimiter}${process.env.PATH}`, ...patience, ...variables };
-  const run = (...argv: string[]) =>
-    execa('etcdkit', argv, { cwd, env, extendEnv: false, reject: false });
-  const under = (flags: string[], script: string) => run('exec', ...flags, 'sh', '-ec', script);
-  return { cwd, run, under };
-}
+import { workplace } from './exec-etcd/workplace.js';
 
 describe('exec', () => {
   it("gives a suite its port and its variables, and none of another cluster's", async () => {

@@ -8,7 +8,7 @@ export const FOLDER_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   client: ['base', 'protocol'],
   tools: ['base', 'protocol', 'storage', 'raft', 'member', 'client'],
   server: ['base', 'protocol', 'storage', 'raft', 'member', 'client', 'tools'],
-  testing: ['base', 'protocol', 'storage', 'member', 'tools', 'server'],
+  testing: ['base', 'protocol', 'storage', 'member', 'client', 'tools', 'server'],
   cli: ['base', 'protocol', 'storage', 'member', 'client', 'tools', 'server'],
   commands: [
     'base',
@@ -112,8 +112,10 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'storage',
     'storage/offline',
     'member',
+    'client',
     'tools',
     'server',
+    'server/peers',
   ],
   cli: [
     'base/platform',

@@ -33,6 +33,7 @@ const SHARING_FOLDERS = [
   'src/tools/stores',
   'src/cli',
   'src/client',
+  'src/testing',
   'src/tools/conformance',
   'src/protocol/grpc',
   'src/protocol/tls',

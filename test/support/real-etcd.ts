@@ -1,10 +1,11 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
+import { EtcdProcess } from '../../src/testing/real/etcd-process.js';
 import { freePort } from './loopback.js';
 import { CHEAP_HASHES, PATIENCE_MILLIS } from './patience.js';
 import { MAIN_RELEASE, REAL_ENVIRONMENT, type RealRelease } from './real-programs.js';
@@ -70,42 +71,26 @@ async function startOn(
   ports: RealEtcdPorts,
   dataDir: string,
 ): Promise<RealEtcd> {
-  const [command, ...leading] = program;
   const client = `http://127.0.0.1:${ports.client}`;
   const peer = `http://127.0.0.1:${ports.peer}`;
-  const child = spawn(
-    command,
-    [
-      ...leading,
-      '--name=real',
-      `--data-dir=${dataDir}`,
-      `--listen-client-urls=${client}`,
-      `--advertise-client-urls=${client}`,
-      `--listen-peer-urls=${peer}`,
-      `--initial-advertise-peer-urls=${peer}`,
-      `--initial-cluster=real=${peer}`,
-      CHEAP_HASHES,
-      ...flags,
-    ],
-    { stdio: ['ignore', 'ignore', 'pipe'] },
-  );
-  const exited = new Promise<void>((resolve) => child.once('exit', () => resolve()));
-  let log = '';
-  child.stderr?.on('data', (chunk: Buffer) => {
-    log = (log + chunk.toString()).slice(-4096);
-  });
-  const end = async (signal: NodeJS.Signals): Promise<void> => {
-    if (child.exitCode === null && child.signalCode === null) {
-      child.kill(signal);
-    }
-    await exited;
-  };
+  const child = new EtcdProcess([
+    ...program,
+    '--name=real',
+    `--data-dir=${dataDir}`,
+    `--listen-client-urls=${client}`,
+    `--advertise-client-urls=${client}`,
+    `--listen-peer-urls=${peer}`,
+    `--initial-advertise-peer-urls=${peer}`,
+    `--initial-cluster=real=${peer}`,
+    CHEAP_HASHES,
+    ...flags,
+  ]);
   // With this flag, the client port serves only gRPC.
   const http = /--listen-client-http-urls=http:\/\/([^\s,]+)/.exec(flags.join(' '))?.[1];
   try {
-    await untilServing(child, http ?? `127.0.0.1:${ports.client}`, () => log);
+    await untilServing(child, http ?? `127.0.0.1:${ports.client}`);
   } catch (error) {
-    await end('SIGKILL');
+    await child.end('SIGKILL');
     throw error;
   }
   const endpoint = `127.0.0.1:${ports.client}`;
@@ -121,10 +106,10 @@ async function startOn(
       }),
     ctlUntil: (args, length) =>
       runUntil(release.etcdctl, [`--endpoints=${endpoint}`, ...args], length),
-    kill: () => end('SIGKILL'),
-    terminate: () => end('SIGTERM'),
+    kill: () => child.end('SIGKILL'),
+    terminate: () => child.end('SIGTERM'),
     stop: async () => {
-      await end('SIGKILL');
+      await child.end('SIGKILL');
       rmSync(dataDir, { recursive: true, force: true });
     },
   };
@@ -151,15 +136,12 @@ async function runUntil(etcdctl: string, args: readonly string[], length: number
 }
 
 /** Waits until etcd answers its health check, which needs a leader. */
-async function untilServing(
-  child: ChildProcess,
-  address: string,
-  log: () => string,
-): Promise<void> {
+async function untilServing(child: EtcdProcess, address: string): Promise<void> {
   const end = performance.now() + PATIENCE_MILLIS;
   while (!(await isHealthy(address))) {
-    if (child.exitCode !== null || performance.now() > end) {
-      throw new Error(`etcd did not start: ${log()}`);
+    if (!child.isRunning || performance.now() > end) {
+      await child.end('SIGKILL');
+      throw new Error(`etcd did not start: ${await child.ended}`);
     }
     await sleep(POLL_MILLIS);
   }

@@ -8,5 +8,5 @@ export function startMember(
 ): Promise<EtcdServer> {
   const { flags, dataDirectory: directory } = options;
   const settings = new TestSettings({ members: 'standalone', flags, storage: { directory } });
-  return startConfigured(settings.configOf(0, { clientPorts: [], peerPorts: [] }), options);
+  return startConfigured(settings.configOf(0, { peerPorts: [] }), options);
 }

@@ -10,7 +10,6 @@ import { clientOf, started } from './support.js';
 function configure(request: Partial<SettingsRequest>) {
   const settings = new TestSettings({ members: 1, ...request });
   const config = settings.configOf(0, {
-    clientPorts: [],
     peerPorts: [1, 2, 3],
     temporaryDirectory: '/temporary',
   });

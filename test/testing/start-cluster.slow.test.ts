@@ -1,11 +1,12 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
-import { startCluster, startEtcd, type TestCluster } from '../../src/testing.js';
+import { startEtcd, type TestCluster } from '../../src/testing.js';
 import { until } from '../support/until.js';
+import { describeMemberKinds } from './support.js';
 
 const KEY = { key: Buffer.from('k') };
 
-describe('startCluster', () => {
+describeMemberKinds('startCluster', ({ startCluster }) => {
   let cluster: TestCluster;
   let client: Client;
 
@@ -56,9 +57,23 @@ describe('startCluster', () => {
     await until('the member has caught up', async () => (await valueAt(alone, true)) === '3');
   });
 
+  it('knows the next leader as soon as a write has succeeded', async () => {
+    await cluster.fault('recover');
+    const { leader } = cluster;
+    await leader?.kill();
+    expect(cluster.leader).toBeUndefined();
+    await expect(fetch(`${leader?.url}/health`)).rejects.toMatchObject({
+      cause: { code: 'ECONNREFUSED' },
+    });
+    // A write that is sent to the dead leader gets no answer.
+    const put = () => client.kv.put(KEY, { deadlineMillis: client.deadlineIn(300) });
+    await until('a write succeeds', () => put().then(Boolean, () => false));
+    expect(cluster.members.filter((member) => member !== leader)).toContain(cluster.leader);
+  });
+
   it('stops a member that waits for a majority', async () => {
     const { members } = cluster;
-    await Promise.all(members.map((member) => member.stop()));
+    await cluster.fault('stop');
     const starting = members[0]?.start();
     await members[0]?.stop();
     await expect(starting).rejects.toThrow();

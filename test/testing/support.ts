@@ -1,7 +1,26 @@
 import { readFileSync } from 'node:fs';
-import { onTestFinished } from 'vitest';
+import { describe, onTestFinished } from 'vitest';
 import { Client, type ClientOptions } from '../../src/client/client.js';
-import type { TestCluster, TestEtcd } from '../../src/testing.js';
+import { startCluster, startEtcd, type TestCluster, type TestEtcd } from '../../src/testing.js';
+import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
+
+interface MemberKind {
+  readonly startEtcd: typeof startEtcd;
+  readonly startCluster: typeof startCluster;
+  /** 4 for a real etcd 3.4; undefined for our server. */
+  readonly minor: number | undefined;
+}
+
+/** Defines a suite for our server, and the same one for each real etcd. */
+export function describeMemberKinds(title: string, define: (kind: MemberKind) => void): void {
+  const kindOf = (etcd: string, minor?: number): MemberKind => ({
+    startEtcd: (options) => startEtcd({ ...options, etcd }),
+    startCluster: (options) => startCluster({ ...options, etcd }),
+    minor,
+  });
+  describe(`${title} (etcdkit)`, () => define(kindOf('')));
+  describeReleases(title, ALL_RELEASES, ({ etcd, minor }) => define(kindOf(etcd, minor)));
+}
 
 /** Stops the server at the end of the test. */
 export async function started<Server extends TestEtcd | TestCluster>(

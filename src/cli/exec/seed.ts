@@ -5,11 +5,8 @@
 
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { readBytes } from '../../base/platform/files/whole-file.js';
-import type { EtcdServer } from '../../server/server.js';
 import { needsUnpacking } from '../../tools/sources/open/source-kind.js';
 import { fileFailure } from '../file-failure.js';
-import type { Terminal } from '../terminal/terminal.js';
-import { seedKeys } from '../write/import-file.js';
 
 /**
  * - `none`: the cluster starts empty.
@@ -31,17 +28,6 @@ export async function seedKind(seed: string): Promise<SeedKind> {
   if (seed === '') return 'none';
   if (await needsUnpacking(seed)) return 'snapshot';
   return (await isText(seed)) ? 'keys' : 'snapshot';
-}
-
-/** Imports the keys of a text file into the cluster of `server`. */
-export async function writeSeedKeys(
-  path: string,
-  server: EtcdServer,
-  terminal: Terminal,
-): Promise<void> {
-  const { inProcessClient } = await import('../../server/in-process.js');
-  const client = inProcessClient(server);
-  await seedKeys(path, client, terminal).finally(() => client.close());
 }
 
 /**

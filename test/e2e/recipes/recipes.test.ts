@@ -6,6 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { binaryPath } from '../../support/binary.js';
 import { hasKubernetes, kubernetesProgram } from '../../support/kubernetes-programs.js';
+import { hasRealEtcd, MAIN_RELEASE, realRelease } from '../../support/real-programs.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 const isRequired = process.env.ETCDKIT_REQUIRE_PROGRAMS === '1';
@@ -85,6 +86,54 @@ it.skipIf(!hasPythonClient)('a Python test with a fault passes', async () => {
   const shell = await project({ 'test_lock.py': recipe('python-fault') });
   expect(await shell("etcdkit exec --env 'ETCD_PORT={port}' -- pytest-3")).toContain('1 passed');
 });
+
+const RELEASES = [realRelease(4), MAIN_RELEASE].flatMap((release) => release ?? []);
+
+it.skipIf(!hasRealEtcd).each(['', ...RELEASES.map(({ version }) => `v${version}`)])(
+  'the matrix runs the tests on the release "%s"',
+  async (name) => {
+    const release = RELEASES.find(({ version }) => `v${version}` === name);
+    const scripts = { test: 'etcdkit endpoint status' };
+    const shell = await project({ 'package.json': JSON.stringify({ scripts }) });
+    const [download, test] = parse(recipe('matrix')).jobs.test.steps.slice(-2);
+    const folder = `etcd-${name}-linux-amd64`;
+    // In place of the download: an archive with the layout of etcd's.
+    const curl = `curl() { mkdir ${folder}; ln -s ${release?.etcd} ${folder}/etcd; tar cz ${folder}; }`;
+    const job = `RELEASE=${name} RUNNER_TEMP=$PWD/runner GITHUB_ENV=variables; mkdir runner; touch variables`;
+    const steps = [job, curl, release ? download.run : '', 'set -a; . ./variables', test.run];
+    expect(await shell(steps.join('\n'))).toContain(`, ${release?.version ?? '3.7.0'}, `);
+  },
+);
+
+it.skipIf(!hasRealEtcd || !hasPythonClient).each(['', ...RELEASES.map(({ etcd }) => etcd)])(
+  'suites of Vitest and pytest pass unchanged with ETCDKIT_ETCD=%s',
+  async (etcd) => {
+    const version = RELEASES.find((release) => release.etcd === etcd)?.version ?? '3.7.0';
+    const shell = await project({
+      'test_lock.py': recipe('python-fault'),
+      'etcd.test.mjs': `
+import * as vitest from 'vitest';
+import { Client } from 'etcdkit';
+import { useEtcd } from 'etcdkit/testing';
+
+const etcd = useEtcd(vitest, { auth: true });
+vitest.test.each(['expire-leases', 'compact', 'kill', 'blackhole', 'restore'])('%s is undone', async (fault) => {
+  const client = new Client({ endpoints: [etcd.endpoint], ...etcd.login });
+  vitest.onTestFinished(() => client.close());
+  vitest.expect((await client.maintenance.status()).version).toBe(process.env.VERSION);
+  vitest.expect(await client.get('a')).toBeUndefined();
+  await client.put('a', '1');
+  await etcd.fault(fault);
+});`,
+    });
+    const output = await shell(`ln -s '${process.cwd()}' node_modules/etcdkit
+      ln -s '${process.cwd()}/node_modules/vitest' node_modules/vitest
+      export ETCDKIT_ETCD='${etcd}' VERSION=${version} NO_COLOR=1
+      node node_modules/vitest/vitest.mjs run --testTimeout=60000 --hookTimeout=60000 etcd.test.mjs
+      etcdkit exec --env 'ETCD_PORT={port}' -- pytest-3 test_lock.py`);
+    expect(output).toMatch(/Tests +5 passed.*1 passed in/s);
+  },
+);
 
 it('a server lasts through several steps of a job', async () => {
   const shell = await project({ 'package.json': '{}' });

@@ -6,13 +6,14 @@ import { CleanupStack } from '../../../src/base/cleanup-stack.js';
 import { serveFaults } from '../../../src/testing/fault-server.js';
 import { faultRows } from '../../../src/testing/faults.js';
 import { binaryPath } from '../../support/binary.js';
-import { isRealSince } from '../../support/real-programs.js';
+import { isRealSince, REAL_ETCD } from '../../support/real-programs.js';
 import { makeTempDir } from '../../support/temp-dir.js';
-import { oneMember, threeMembers } from './real-faults.js';
+import { HAS_REAL_EVENT, realEvents } from './real-faults.js';
 
 const hasPrograms =
   process.env.ETCDKIT_REQUIRE_PROGRAMS === '1' ||
   (isRealSince(7) && ['go', 'strace'].every((name) => spawnSync(name).error === undefined));
+const NOT_ON_REAL_MEMBERS = /^(clock|slow-disk)/;
 const RUN_MILLIS = 90_000;
 /** So that a busy machine causes no election. */
 const TIMING = ['--heartbeat-interval=100', '--election-timeout=1500'];
@@ -60,30 +61,31 @@ describe.skipIf(!hasPrograms)("etcd's Go client sees the same as on a real etcd"
     async ([scenario, line], { expect, onTestFinished }) => {
       const cleanups = new CleanupStack();
       onTestFinished(() => cleanups.unwind());
-      const isCluster = scenario.includes('follower');
-      const { variables, faults } = await (isCluster
-        ? threeMembers(TIMING, cleanups)
-        : oneMember(scenario, cleanups));
-      const control = await serveFaults({
-        async fault(name, ...args) {
-          await (faults[name] ?? expect.unreachable(name))(...args);
-          return { members: [] };
-        },
-      });
-      cleanups.add(() => control.close());
-      const flags = isCluster
+      const flags = scenario.includes('follower')
         ? ['--members=3', `--server-flags=${TIMING}`]
         : [`--auth=${scenario === 'expire-tokens'}`];
-      const [real, ours] = await Promise.all([
-        execa(program, [scenario], {
-          env: { ...variables, ETCDKIT_FAULT_URL: control.url },
-          timeout: RUN_MILLIS,
-        }),
-        execa(process.execPath, [binaryPath('etcdkit'), 'exec', ...flags, program, scenario], {
-          timeout: RUN_MILLIS,
-        }),
+      const underExec = (...more: string[]) => {
+        const argv = [binaryPath('etcdkit'), 'exec', ...flags, ...more, program, scenario];
+        return execa(process.execPath, argv, { timeout: RUN_MILLIS });
+      };
+      const afterRealEvent = async () => {
+        const { variables, faults } = await realEvents(scenario, cleanups);
+        const control = await serveFaults({
+          async fault(name, ...args) {
+            await (faults[name] ?? expect.unreachable(name))(...args);
+            return { members: [] };
+          },
+        });
+        cleanups.add(() => control.close());
+        const env = { ...variables, ETCDKIT_FAULT_URL: control.url };
+        return execa(program, [scenario], { env, timeout: RUN_MILLIS });
+      };
+      const [ours, ...real] = await Promise.all([
+        underExec(),
+        ...(NOT_ON_REAL_MEMBERS.test(scenario) ? [] : [underExec(`--etcd=${REAL_ETCD}`)]),
+        ...(HAS_REAL_EVENT.test(scenario) ? [afterRealEvent()] : []),
       ]);
-      expect(ours.stdout).toBe(real.stdout);
+      expect(new Set(real.map(({ stdout }) => stdout))).toEqual(new Set([ours.stdout]));
       expect(ours.stdout).toContain(line);
     },
   );

@@ -3,12 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import type { CleanupStack } from '../../../src/base/cleanup-stack.js';
 import type { FaultName } from '../../../src/testing.js';
-import { freePort } from '../../support/loopback.js';
 import { CHEAP_HASHES, PATIENT_FLAGS } from '../../support/patience.js';
 import { type RealEtcd, type RealEtcdOptions, startRealEtcd } from '../../support/real-etcd.js';
 import { REAL_ETCD, REAL_ETCDCTL, REAL_FILES_PROGRAM } from '../../support/real-programs.js';
 import { makeTempDir } from '../../support/temp-dir.js';
-import { Wire } from './wire.js';
 
 const TOKEN_SECONDS = 5;
 /** etcd looks for expired tokens once a second. */
@@ -22,7 +20,7 @@ const SLOW_SYNCS = [
 ];
 
 /** A real etcd, and the real things that the faults stand for. */
-export interface RealScene {
+interface RealScene {
   readonly variables: Readonly<Record<string, string>>;
   readonly faults: { readonly [Name in FaultName]?: (...args: string[]) => unknown };
 }
@@ -32,7 +30,10 @@ const ctlOf =
   async (...argv: string[]) =>
     (await execa(REAL_ETCDCTL, [`--endpoints=${endpoint}`, ...PATIENT_FLAGS, ...argv])).stdout;
 
-export async function oneMember(scenario: string, cleanups: CleanupStack): Promise<RealScene> {
+/** The scenarios whose faults are made in another way than their real events happen. */
+export const HAS_REAL_EVENT = /^(expire-|clock|slow-disk|reset|rollback|restore)/;
+
+export async function realEvents(scenario: string, cleanups: CleanupStack): Promise<RealScene> {
   const directory = await makeTempDir();
   cleanups.add(() => directory.remove());
   const snapshot = join(directory.path, 'snapshot.db');
@@ -50,9 +51,6 @@ export async function oneMember(scenario: string, cleanups: CleanupStack): Promi
   const start = async () => {
     etcd = await startRealEtcd({ ...options, dataDir, ports: etcd.ports });
   };
-  const wire = new Wire(etcd.ports.client);
-  const wired = await wire.listen();
-  cleanups.add(() => wire.close());
   const hasLogin = scenario === 'expire-tokens';
   if (hasLogin) {
     await ctl('user', 'add', 'root:secret');
@@ -62,36 +60,14 @@ export async function oneMember(scenario: string, cleanups: CleanupStack): Promi
   const byItself = () => {};
   return {
     variables: {
-      ETCDCTL_ENDPOINTS: /^(kill|stop|restart|restore)$/.test(scenario) ? etcd.endpoint : wired,
+      ETCDCTL_ENDPOINTS: etcd.endpoint,
       ...(hasLogin && { ETCDCTL_USER: 'root', ETCDCTL_PASSWORD: 'secret' }),
     },
     faults: {
-      async compact() {
-        wire.isDown = true;
-        wire.cut();
-        await ctl('put', 'other', '');
-        const { header } = JSON.parse(await ctl('del', 'other', '-w=json'));
-        await ctl('compact', String(header.revision));
-        wire.heal();
-      },
       'expire-leases': byItself,
       clock: byItself,
       'slow-disk': byItself,
       'expire-tokens': () => sleep(TOKEN_GONE_MILLIS),
-      disconnect: () => wire.cut(),
-      'half-open': () => wire.silence(),
-      blackhole() {
-        wire.isDown = true;
-        wire.silence();
-      },
-      'drop-reply'() {
-        wire.dropsReply = true;
-      },
-      heal: () => wire.heal(),
-      kill: () => etcd.kill(),
-      stop: () => etcd.terminate(),
-      restart: () => etcd.terminate().then(start),
-      recover: start,
       reset: () => ctl('del', '--prefix', ''),
       rollback: () => ctl('put', 'k', '1'),
       checkpoint: () => ctl('snapshot', 'save', snapshot),
@@ -113,42 +89,6 @@ export async function oneMember(scenario: string, cleanups: CleanupStack): Promi
         ]);
         await start();
       },
-    },
-  };
-}
-
-export async function threeMembers(
-  flags: readonly string[],
-  cleanups: CleanupStack,
-): Promise<RealScene> {
-  const plans = await Promise.all(
-    ['m1', 'm2', 'm3'].map(async (name) => {
-      const ports = { client: await freePort(), peer: await freePort() };
-      const wire = new Wire(ports.peer);
-      cleanups.add(() => wire.close());
-      return { name, ports, wire, url: `http://${await wire.listen()}` };
-    }),
-  );
-  const cluster = `--initial-cluster=${plans.map(({ name, url }) => `${name}=${url}`)}`;
-  const members = await Promise.all(
-    plans.map(async ({ name, ports, wire, url }) => {
-      const own = [`--name=${name}`, `--initial-advertise-peer-urls=${url}`, '--unsafe-no-fsync'];
-      const etcd = await startRealEtcd({ ports, flags: [...own, cluster, ...flags] });
-      cleanups.add(() => etcd.stop());
-      const [, id = ''] = (await ctlOf(etcd)('endpoint', 'status')).split(', ');
-      return { name, wire, id, endpoint: etcd.endpoint };
-    }),
-  );
-  const partition = (...names: string[]) => {
-    const both = members.filter(({ name }) => names.includes(name));
-    for (const { wire } of both) for (const { id } of both) wire.refuse(id);
-  };
-  return {
-    variables: { ETCDCTL_ENDPOINTS: members.map(({ endpoint }) => endpoint).join() },
-    faults: {
-      partition,
-      isolate: (lonely = '') => members.map(({ name }) => partition(lonely, name)),
-      heal: () => members.map(({ wire }) => wire.heal()),
     },
   };
 }

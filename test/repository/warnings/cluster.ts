@@ -15,15 +15,21 @@ export const CLUSTER_WARNINGS: Record<string, string[]> = {
   'commands/lock.ts': [
     "a TTL that is not positive is ignored: etcdctl's own log line; the lock works with the default",
   ],
-  'testing/cluster.ts': [
-    'sends the warnings of testing/settings.ts to the process by default',
-    'passes on the warnings of testing/settings.ts',
-  ],
+  'testing/cluster.ts': ['sends the warnings of test servers to the process by default'],
   'testing/console-logger.ts': ["declares a method of the user's logger, and says nothing"],
   'testing/faults.ts': [
     'declares the callback for the next two, and says nothing',
     'there was no lease: afterwards none exists, which is all that the fault promises',
     'there was no login: afterwards none exists, which is all that the fault promises',
+  ],
+  'testing/provisions.ts': [
+    'declares the callback for the warnings of members, and says nothing',
+    'passes on the warnings of testing/settings.ts',
+  ],
+  'testing/real/real-member.ts': [
+    'the first election is not hastened: a line of the log; it takes place after its timeout',
+    'a member has ended by itself: its clients see that, and the exit code is that of their program',
+    'a connection was closed after an error: a line of the log; its client gets an error too',
   ],
   'testing/settings.ts': [
     "the server's own warnings about its flags: it starts with them as etcd does",

@@ -10,6 +10,9 @@ import { IS_WINDOWS } from '../system.js';
 const WATCHDOG_SCRIPT = `process.stdin.resume().on('close', () => require('node:fs').rmSync(
   process.argv[1], { recursive: true, force: true, maxRetries: 10 }))`;
 
+/** A child that ends with this process, such as a real etcd, may add a file during the removal. */
+const WATCHDOG_COMMAND = 'read _; rm -rf -- "$0" || { sleep 1; rm -rf -- "$0"; }';
+
 /**
  * Starts a shell that removes the directory when this process has ended, because the directory may
  * hold decrypted data and no handler runs after SIGKILL. The shell notices the end by its closed
@@ -19,7 +22,7 @@ const WATCHDOG_SCRIPT = `process.stdin.resume().on('close', () => require('node:
 export function startWatchdog(path: string): () => void {
   const [program, argv] = IS_WINDOWS
     ? [process.execPath, ['-e', WATCHDOG_SCRIPT]]
-    : ['/bin/sh', ['-c', 'read _; exec rm -rf -- "$0"']];
+    : ['/bin/sh', ['-c', WATCHDOG_COMMAND]];
   const shell = spawn(program, [...argv, resolve(path)], {
     // Windows could not remove a directory that the watchdog works in.
     cwd: tmpdir(),

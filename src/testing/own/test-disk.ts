@@ -1,7 +1,7 @@
-import { errnoError } from '../base/platform/errno.js';
-import type { FileHandle, Fs, OpenOptions } from '../base/platform/files/fs.js';
-import type { Clock } from '../base/platform/time/clock.js';
-import { pause } from '../base/platform/time/pause.js';
+import { errnoError } from '../../base/platform/errno.js';
+import type { FileHandle, Fs, OpenOptions } from '../../base/platform/files/fs.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { pause } from '../../base/platform/time/pause.js';
 
 /** Methods that return their result at once. */
 const WITHOUT_PROMISE: ReadonlySet<PropertyKey> = new Set(['readSync', 'removeAtExit']);

@@ -1,7 +1,9 @@
-import { parseGoDuration } from '../base/go-format.js';
-import type { Clock, Timer } from '../base/platform/time/clock.js';
-import { nodeClock } from '../base/platform/time/node-clock.js';
-import { ActionQueue } from './action-queue.js';
+import { parseGoDuration } from '../../base/go-format.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { sleep } from '../../base/platform/time/real-timers.js';
+import { ActionQueue } from '../action-queue.js';
+import type { ClockControl } from '../member.js';
 
 const NANOS_PER_MILLI = 1e6;
 /**
@@ -24,7 +26,7 @@ interface PendingTimer {
 }
 
 /** The clock of a test server. It runs like the real clock, and a test can also move it forward. */
-export class TestClock implements Clock {
+export class TestClock implements Clock, ClockControl {
   readonly #pending = new Set<PendingTimer>();
   /** Only one call of `advance` runs at a time, so that the steps stay small. */
   readonly #advances = new ActionQueue();
@@ -73,12 +75,6 @@ export class TestClock implements Clock {
     return { cancel: () => timer.cancel() };
   }
 
-  /**
-   * Moves the clock forward, so that timers fire and leases expire. Resolves when the members have
-   * handled these events. With several members, an hour takes more than a minute of real time.
-   * @param duration a Go duration such as `'30s'`, or a number of milliseconds
-   * @throws Error if the duration is invalid or negative
-   */
   async advance(duration: string | number): Promise<void> {
     const millis =
       typeof duration === 'number' ? duration : parseGoDuration(duration) / NANOS_PER_MILLI;
@@ -100,14 +96,14 @@ export class TestClock implements Clock {
       this.#aheadMillis += step;
       this.#fireDue();
       await new Promise<void>((resolve) => nodeClock.defer(resolve));
-      if (!this.#isIdle()) await pause(PAUSE_MILLIS);
+      if (!this.#isIdle()) await sleep(PAUSE_MILLIS);
     }
     const now = this.monotonicMillis();
     for (const timer of this.#pending) {
       timer.real.cancel();
       timer.real = nodeClock.setTimer(Math.max(0, timer.dueMillis - now), () => this.#fire(timer));
     }
-    await pause(SETTLE_MILLIS);
+    await sleep(SETTLE_MILLIS);
   }
 
   #untilNext(): number {
@@ -135,11 +131,4 @@ export class TestClock implements Clock {
     this.#pending.delete(timer);
     timer.real.cancel();
   }
-}
-
-/** Waits in real time. */
-export function pause(millis: number): Promise<void> {
-  return new Promise((resolve) => {
-    nodeClock.setTimer(millis, resolve);
-  });
 }

@@ -1,56 +1,25 @@
-import type { Logger } from '../base/logger.js';
-import type { Clock } from '../base/platform/time/clock.js';
-import { ToolError } from '../base/tool-error.js';
-import { tokenLifetimeMillis } from '../member/auth/token-options.js';
-import type { LocalMember } from '../member/local-member.js';
-import type { ServerConfig } from '../server/config/server-config.js';
-import { memoryPlatform, nodePlatform, type ServerPlatform } from '../server/platform.js';
-import type { EtcdServer } from '../server/server.js';
-import type { RowBatch } from '../storage/backend/backend.js';
-import { MemoryDisk } from '../storage/backend/memory.js';
-import { ActionQueue } from './action-queue.js';
-import { ClientConnections } from './client-connections.js';
-import type { DroppedReply } from './dropped-reply.js';
-import { reachableAddress, withBoundPorts } from './settings.js';
-import { startConfigured } from './start-member.js';
+import type { Logger } from '../../base/logger.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { ToolError } from '../../base/tool-error.js';
+import type { Client } from '../../client/client.js';
+import { tokenLifetimeMillis } from '../../member/auth/token-options.js';
+import type { LocalMember } from '../../member/local-member.js';
+import type { ServerConfig } from '../../server/config/server-config.js';
+import { memoryPlatform, nodePlatform, type ServerPlatform } from '../../server/platform.js';
+import type { EtcdServer } from '../../server/server.js';
+import type { RowBatch } from '../../storage/backend/backend.js';
+import { MemoryDisk } from '../../storage/backend/memory.js';
+import { ActionQueue } from '../action-queue.js';
+import { ClientConnections } from '../client-connections.js';
+import type { DroppedReply } from '../dropped-reply.js';
+import { type Member, notRunning, type Progress } from '../member.js';
+import type { RootAccess } from '../root-access.js';
+import { reachableAddress, withBoundPorts } from '../settings.js';
+import { startConfigured } from '../start-member.js';
+import { OwnRoot } from './own-root.js';
 import { TestDisk } from './test-disk.js';
 
-/** What a test can do to a running server. */
-export interface ServerFaults {
-  /** `127.0.0.1:PORT`, for etcd clients. It stays the same when the server starts again. */
-  readonly endpoint: string;
-  /**
-   * `http://127.0.0.1:PORT`, for `/health`, `/metrics` and clients that want a URL. The scheme is
-   * `https` for a server that was started with `tls`, `--cert-file` or `--auto-tls`.
-   */
-  readonly url: string;
-  /** The data directory; undefined if the data is in memory. */
-  readonly dataDirectory: string | undefined;
-  /**
-   * Terminates the server as SIGKILL would: connections break, and unwritten data is lost.
-   * `restart` starts the server again.
-   */
-  kill(): Promise<void>;
-  /** Stops the server if it is running, and starts it again with its data. */
-  restart(): Promise<void>;
-  /** Delays each write to the disk by `millis`, until this method is called again. */
-  slowDisk(millis: number): void;
-}
-
-/** A member of a test cluster. */
-export interface TestMember extends ServerFaults {
-  readonly name: string;
-  /** Stops this member; the other members keep running. Does nothing if it is already stopped. */
-  stop(): Promise<void>;
-  /**
-   * Starts the member again with its data. Does nothing if it is already running. Resolves only
-   * when a majority of the members is running, so use `Promise.all` to start several members.
-   * Rejects if the member is stopped meanwhile.
-   */
-  start(): Promise<void>;
-}
-
-export interface TestServerOptions extends Pick<ServerPlatform, 'connectPeer' | 'admitConnection'> {
+export interface OwnMemberOptions extends Pick<ServerPlatform, 'connectPeer' | 'admitConnection'> {
   readonly config: ServerConfig;
   readonly clock: Clock;
   readonly isOnDisk: boolean;
@@ -62,8 +31,8 @@ export interface TestServerOptions extends Pick<ServerPlatform, 'connectPeer' | 
   readonly droppedReply: DroppedReply;
 }
 
-/** A server that can be stopped, killed and started again on the same data and address. */
-export class TestServer implements TestMember {
+/** etcdkit's server, in this process. */
+export class OwnMember implements Member {
   readonly clients: ClientConnections = new ClientConnections();
   readonly #logger: Logger;
   /** Holds the server's files, also while it is stopped. */
@@ -82,7 +51,7 @@ export class TestServer implements TestMember {
   #stopping = new AbortController();
   #pendingStarts = 0;
 
-  constructor(options: TestServerOptions) {
+  constructor(options: OwnMemberOptions) {
     const { config, clock, connectPeer, isOnDisk, skipsSyncs, logger, droppedReply } = options;
     this.#config = config;
     this.#logger = logger;
@@ -120,7 +89,6 @@ export class TestServer implements TestMember {
     return this.#config.name;
   }
 
-  /** Undefined before the first start. */
   get id(): bigint | undefined {
     return this.#member?.cluster.localMemberId;
   }
@@ -138,21 +106,26 @@ export class TestServer implements TestMember {
   }
 
   /** The member from the moment that it can vote until it stops or fails. */
-  get member(): LocalMember | undefined {
+  get local(): LocalMember | undefined {
     return this.#member?.stopError === undefined ? this.#member : undefined;
   }
 
-  /** The server while it serves clients. */
-  get running(): EtcdServer | undefined {
-    return this.member && this.#running;
+  get isServing(): boolean {
+    return this.local !== undefined && this.#running !== undefined;
   }
 
-  /** Whether the server runs or is starting. */
   get isUp(): boolean {
-    return this.#pendingStarts > 0 || this.running !== undefined;
+    return this.#pendingStarts > 0 || this.isServing;
   }
 
-  /** Whether authentication is on, or was when the server stopped. */
+  get isLeader(): boolean {
+    return this.local?.isLeader === true;
+  }
+
+  get term(): number {
+    return this.local?.term ?? 0;
+  }
+
   get requiresLogin(): boolean {
     return this.#member?.auth.enabled === true;
   }
@@ -161,13 +134,38 @@ export class TestServer implements TestMember {
     return this.#disk.isSlow;
   }
 
+  knowsRemoved(id: bigint): boolean {
+    return this.local?.cluster.isRemoved(id) === true;
+  }
+
+  async progress(): Promise<Progress | undefined> {
+    const { local } = this;
+    return local && { appliedIndex: local.appliedIndex, hasLeader: local.leaderId !== 0n };
+  }
+
+  asRoot(): RootAccess {
+    if (this.local === undefined) throw notRunning();
+    return new OwnRoot(this.local, this.#memory === undefined);
+  }
+
+  async connect(): Promise<Client> {
+    const { inProcessClient } = await import('../../server/in-process.js');
+    if (this.#running === undefined) throw notRunning();
+    return inProcessClient(this.#running);
+  }
+
+  cutOffWatches(): () => void {
+    if (this.#running === undefined) throw notRunning();
+    return this.#running.watches.suspend();
+  }
+
   async start(): Promise<void> {
     if (this.#stopping.signal.aborted) this.#stopping = new AbortController();
     const { signal } = this.#stopping;
     this.#pendingStarts++;
     try {
       await this.#actions.run(async () => {
-        if (this.running === undefined) this.#running = await this.#start(signal);
+        if (!this.isServing) this.#running = await this.#start(signal);
       });
     } finally {
       this.#pendingStarts--;
@@ -185,13 +183,16 @@ export class TestServer implements TestMember {
     });
   }
 
-  /** Like `stop`, but waits neither for clients nor for another leader. */
-  async stopAtOnce(): Promise<void> {
+  end(): Promise<void> {
+    return this.stop();
+  }
+
+  async endAtOnce(): Promise<void> {
     await Promise.all([this.#running?.kill(), this.stop()]);
   }
 
   async kill(): Promise<void> {
-    const stopped = this.stopAtOnce();
+    const stopped = this.endAtOnce();
     this.#disk.unmount();
     // Stopping the killed server fails, because it cannot write its last changes. These changes are
     // lost, as intended.
@@ -212,9 +213,13 @@ export class TestServer implements TestMember {
     this.#tokensAheadMillis += tokenLifetimeMillis(authToken, authTokenTtlSeconds);
   }
 
-  /** Replaces the data of the stopped server. */
-  async restore(rows: () => Iterable<RowBatch>): Promise<void> {
-    const { restoreRows } = await import('./restore-snapshot.js');
+  async restoreFile(path: string): Promise<void> {
+    const { restoreMember } = await import('../restore-snapshot.js');
+    await restoreMember(path, this.#config, 'etcdkit');
+  }
+
+  async restoreRows(rows: () => Iterable<RowBatch>): Promise<void> {
+    const { restoreRows } = await import('../restore-snapshot.js');
     await this.#actions.run(() => restoreRows(rows, this.#config, this.#platform.fs, this.#memory));
   }
 
