@@ -4,6 +4,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
+import { ETCD_VERSION } from '../../../src/base/version.js';
 import { binaryPath } from '../../support/binary.js';
 import { hasKubernetes, kubernetesProgram } from '../../support/kubernetes-programs.js';
 import { hasRealEtcd, MAIN_RELEASE, realRelease } from '../../support/real-programs.js';
@@ -101,14 +102,14 @@ it.skipIf(!hasRealEtcd).each(['', ...RELEASES.map(({ version }) => `v${version}`
     const curl = `curl() { mkdir ${folder}; ln -s ${release?.etcd} ${folder}/etcd; tar cz ${folder}; }`;
     const job = `RELEASE=${name} RUNNER_TEMP=$PWD/runner GITHUB_ENV=variables; mkdir runner; touch variables`;
     const steps = [job, curl, release ? download.run : '', 'set -a; . ./variables', test.run];
-    expect(await shell(steps.join('\n'))).toContain(`, ${release?.version ?? '3.7.0'}, `);
+    expect(await shell(steps.join('\n'))).toContain(`, ${release?.version ?? ETCD_VERSION}, `);
   },
 );
 
 it.skipIf(!hasRealEtcd || !hasPythonClient).each(['', ...RELEASES.map(({ etcd }) => etcd)])(
   'suites of Vitest and pytest pass unchanged with ETCDKIT_ETCD=%s',
   async (etcd) => {
-    const version = RELEASES.find((release) => release.etcd === etcd)?.version ?? '3.7.0';
+    const version = RELEASES.find((release) => release.etcd === etcd)?.version ?? ETCD_VERSION;
     const shell = await project({
       'test_lock.py': recipe('python-fault'),
       'etcd.test.mjs': `

@@ -1,6 +1,6 @@
-import { symlink } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import type { CleanupStack } from '../../cleanup-stack.js';
+import { linkDirectory } from '../files/places.js';
 import { temporaryDirectory } from '../files/temporary-directory.js';
 
 /** The longest path of a unix socket on macOS. Linux allows 4 bytes more. */
@@ -24,6 +24,6 @@ export async function socketDirectory(
   });
   cleanups.add(() => holder.remove());
   const link = join(holder.path, 's');
-  await symlink(resolve(directory), link);
+  await linkDirectory(directory, link);
   return link;
 }
