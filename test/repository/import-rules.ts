@@ -213,6 +213,7 @@ export const BACKUP_ENTRY_FILES: readonly string[] = [
   'making/back-up.ts',
   'making/due-backup.ts',
   'making/follow-cluster.ts',
+  'folders/folder-import.ts',
   'listing/list-backups.ts',
   'listing/backup-status.ts',
   'retention/policy.ts',

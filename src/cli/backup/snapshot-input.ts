@@ -12,17 +12,23 @@ import {
 } from '../../tools/sources/open/open-source.js';
 import { badArguments } from '../exit.js';
 
+interface KnownTimes {
+  /** The value of `--taken-at`. */
+  readonly givenMillis?: number | undefined;
+  /** Replaces the file's timestamp. */
+  readonly modifiedMillis?: number | undefined;
+}
+
 /** The snapshot file of `backup run --from`. It is unpacked into a temporary directory. */
 export class SnapshotInput implements Origin {
   readonly #location: string;
-  readonly #givenMillis: number | undefined;
+  readonly #times: KnownTimes;
   readonly #options: SourceOptions;
   #source: Source | undefined;
 
-  /** @param givenMillis the value of `--taken-at` */
-  constructor(location: string, givenMillis: number | undefined, options: SourceOptions) {
+  constructor(location: string, times: KnownTimes, options: SourceOptions) {
     this.#location = location;
-    this.#givenMillis = givenMillis;
+    this.#times = times;
     this.#options = options;
   }
 
@@ -32,11 +38,14 @@ export class SnapshotInput implements Origin {
     const isOther = location.includes('://') || (await isEndpoint(nodeFs, location));
     if (isOther || (await nodeFs.stat(location))?.isDirectory) {
       const hint = '--endpoints or --context names a cluster';
-      throw badArguments('--from takes one snapshot file, or - for standard input', { hint });
+      throw badArguments(
+        "--from takes a snapshot file, a folder of other tools' snapshots, or - for standard input",
+        { hint },
+      );
     }
     const clues = {
-      givenMillis: this.#givenMillis,
-      modifiedMillis: await modifiedMillisOf(location),
+      givenMillis: this.#times.givenMillis,
+      modifiedMillis: this.#times.modifiedMillis ?? (await modifiedMillisOf(location)),
       nowMillis: nodeClock.wallMillis(),
     };
     try {

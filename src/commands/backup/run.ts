@@ -36,6 +36,7 @@ import {
   streamBackup,
   validTags,
 } from '../../tools/backup/making/back-up.js';
+import { isSnapshotFolder } from '../../tools/stores/snapshot-files.js';
 
 const FLAGS = {
   to: valueFlag(
@@ -47,7 +48,7 @@ const FLAGS = {
   from: valueFlag(
     'string',
     '',
-    'verify and store this snapshot file, or - for standard input, instead of contacting a cluster',
+    'verify and store this snapshot file, all snapshots in this folder, or - for standard input, instead of contacting a cluster',
     { ifRepeated: 'refuse', mayBeEmpty: false },
   ),
   'taken-at': timeFlag(
@@ -130,18 +131,29 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       abortable: undoneBySignals,
       ...backupPrinter(terminal, format === 'json', flags.quiet),
     };
-    const backUpOnce = async (origin: BackupCaller['origin']): Promise<void> => {
-      await backUp(settings, { ...caller, origin }).catch(failBackup);
+    const requireRetention = (): void => {
       if (!isProtected) return;
       const { message: text, hint } = readOnlyRefusal();
       const verdict = 'the backup is saved, but the --keep flags are not applied';
       requireNoShortfall([{ kind: 'left-out', text, hint }], verdict);
     };
+    const backUpOnce = async (origin: BackupCaller['origin']): Promise<void> => {
+      await backUp(settings, { ...caller, origin }).catch(failBackup);
+      requireRetention();
+    };
     if (flags.from !== '') {
       const takenAt = momentOf(flags['taken-at'], '--taken-at')?.millis;
       const onProgress = progressDisplay(terminal, format);
-      const origin = new SnapshotInput(flags.from, takenAt, { onProgress });
-      return backUpOnce(origin);
+      if (!(await isSnapshotFolder(flags.from))) {
+        return backUpOnce(new SnapshotInput(flags.from, { givenMillis: takenAt }, { onProgress }));
+      }
+      if (takenAt !== undefined) throw badArguments('--taken-at dates one file, not a folder');
+      const { importFolder } = await import('../../tools/backup/folders/folder-import.js');
+      await importFolder(flags.from, { onProgress }, (path, modifiedMillis) => {
+        const origin = new SnapshotInput(path, { modifiedMillis }, { onProgress });
+        return backUp(settings, { ...caller, origin });
+      }).catch(failBackup);
+      return requireRetention();
     }
     await this.withSession(async (session) => {
       const origin = { open: () => chooseSource(session), close: () => session.close() };

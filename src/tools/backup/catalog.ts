@@ -40,6 +40,15 @@ export interface CatalogEntry {
   readonly manifest: Manifest | ManifestError;
 }
 
+/** A folder of other tools' snapshots, whose manifests exist only in memory; see `folders/`. */
+export interface DescribedStore extends BackupStore {
+  readonly catalog: readonly CatalogEntry[];
+}
+
+export function isDescribed(store: BackupStore): store is DescribedStore {
+  return 'catalog' in store;
+}
+
 /** Writes the manifest of a backup, replacing an existing one. */
 export function writeManifest(store: BackupStore, manifest: Manifest): Promise<void> {
   return writeStored(store, manifestFile(manifest.name), Buffer.from(encodeManifest(manifest)));
@@ -94,6 +103,7 @@ export async function readCatalog(
   store: BackupStore,
   options: CatalogOptions = {},
 ): Promise<readonly CatalogEntry[]> {
+  if (isDescribed(store)) return store.catalog;
   const { limit = Infinity, index = 'use', nowMillis = nodeClock.wallMillis() } = options;
   const listing = options.files ?? (await store.list());
   const files = byName(listing);

@@ -143,8 +143,12 @@ export function hasLostEnd(
   if (timelines.some((child) => isBeyondEnd(recordedBranch(timelines, child)))) return true;
   const next = chains[chains.indexOf(last) + 1]?.manifest.name;
   const follows = (name: string): boolean => last.manifest.name < name && (!next || name < next);
+  const following = entries[entries.findIndex(({ name }) => name === last.manifest.name) + 1];
   return (
-    entries.some(({ name, manifest }) => manifest instanceof Error && follows(name)) ||
+    // The names in a folder of other tools' snapshots are no dates.
+    (last.manifest.in_folder
+      ? following?.manifest instanceof Error
+      : entries.some(({ name, manifest }) => manifest instanceof Error && follows(name))) ||
     orphans.some(({ backup }) => follows(backup))
   );
 }

@@ -155,6 +155,11 @@ export interface Manifest {
   readonly included_files?: string | undefined;
   /** Set if the backup was made from a snapshot file; see `making/snapshot-import.ts`. */
   readonly imported?: ImportFacts | undefined;
+  /**
+   * Set for a file in a folder of other tools' snapshots (`folders/`). Such a manifest is never
+   * stored, and its `name` is that of the file.
+   */
+  readonly in_folder?: true | undefined;
   readonly verification: Verification;
 }
 

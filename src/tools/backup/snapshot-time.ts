@@ -1,9 +1,9 @@
-import { nodeFs } from '../../../base/platform/files/node-fs.js';
-import { keyOf, valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
-import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { LeaseClocks } from '../../decoding/lease-clocks.js';
-import { rowsAtEnd } from '../kubernetes-data.js';
-import type { ImportFacts, Manifest } from '../manifest.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { keyOf, valueBytesOf } from '../../protocol/proto/hot/key-value.js';
+import { mainRevisionOf } from '../../storage/mvcc/revision-key.js';
+import { LeaseClocks } from '../decoding/lease-clocks.js';
+import { rowsAtEnd } from './kubernetes-data.js';
+import type { ImportFacts, Manifest } from './manifest.js';
 
 /* Finds out when a snapshot file was taken. It does not say so itself, and a copy gets a new date. */
 

@@ -1,12 +1,12 @@
 import { ToolError } from '../../../base/tool-error.js';
 import { noBackups } from '../../stores/no-backups.js';
-import { openStore } from '../../stores/open-store.js';
 import type { CatalogEntry } from '../catalog.js';
 import { type Archive, archivesIn } from '../included/archive-name.js';
 import { byBackup, clockWarning, type Inventory, lostEnd, readInventory } from '../inventory.js';
 import { keyText, problemOf } from '../manifest.js';
 import { changesOf, type StoredChanges } from '../segments/stored-changes.js';
 import { gapText, keySpans, type Span } from '../spans.js';
+import { openStoreOrFolder } from '../stores/backup-location.js';
 import { Ancestry } from '../timelines/ancestry.js';
 import { clustersWarning } from '../timelines/clusters.js';
 import { findEmptyEnd } from '../timelines/empty-end.js';
@@ -66,7 +66,7 @@ export async function listBackups(
   location: string,
   onWarning: (warning: string) => void,
 ): Promise<Listing> {
-  const store = await openStore(location);
+  const store = await openStoreOrFolder(location, {});
   const inventory = await readInventory(store);
   const { entries, chains, timelines, nowMillis } = inventory;
   if (entries.length === 0) {

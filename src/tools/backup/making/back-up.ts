@@ -10,11 +10,11 @@ import type { Manifest } from '../manifest.js';
 import { recordOutcome } from '../metrics/outcome-recorder.js';
 import { requireEncryption } from '../plain-backups.js';
 import { checkedSnapshot, packed } from '../snapshot-stream.js';
+import type { TimeClues } from '../snapshot-time.js';
 import { backupShortfalls } from './backup-shortfalls.js';
 import { type BackupJob, type BackupSettings, keysOfContext, openJob } from './job.js';
 import { type BackupEvent, type BackupResult, type BackupRun, makeBackup } from './make-backup.js';
 import { checkSnapshotFile } from './snapshot-import.js';
-import type { TimeClues } from './snapshot-time.js';
 
 /* Full backups for `backup run` and the exported tools: once, on a schedule, or as a stream. */
 

@@ -4,7 +4,6 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { chunksOfFile } from '../../../storage/file-chunks.js';
 import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
-import { storedAlarms } from '../../files/database/stored-alarms.js';
 import type { SnapshotPart, SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { damagePhrase } from '../../replay/examination/file-verdict.js';
 import { unlessRefused } from '../../stores/store.js';
@@ -13,14 +12,14 @@ import { OwnKeys } from '../encryption/key-ids.js';
 import { readInventory } from '../inventory.js';
 import { type ImportFacts, type Manifest, problemOf } from '../manifest.js';
 import { type Chain, chainOf, completeMillis } from '../segments/chain.js';
+import { clusterOfSnapshot, doubtOfFile, type SnapshotCluster } from '../snapshot-cluster.js';
 import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
+import { isUpperBound, type SnapshotTime, snapshotTime, type TimeClues } from '../snapshot-time.js';
 import { hasTag } from '../tags.js';
 import { type NewBackup, placedManifest } from '../timelines/continuity.js';
 import { matchSamples } from '../timelines/row-sample.js';
 import { timelinesOf, timelineWith } from '../timelines.js';
-import { clusterOfSnapshot, type SnapshotCluster } from './imported-cluster.js';
 import type { BackupJob } from './job.js';
-import { isUpperBound, type SnapshotTime, snapshotTime, type TimeClues } from './snapshot-time.js';
 
 /*
  * Makes a backup from a snapshot file, for `backup run --from`.
@@ -67,14 +66,8 @@ export async function checkSnapshotFile(path: string, clues: TimeClues): Promise
     await clusterOfSnapshot(nodeFs, path),
   ];
   const original = clues.manifest;
-  const doubt = original === undefined ? await doubtOfFile(path) : original.doubt;
+  const doubt = original === undefined ? await doubtOfFile(nodeFs, path) : original.doubt;
   return { path, bytes, facts, cluster, time, original, doubt };
-}
-
-/** A file does not say which member it is from, so an alarm for any member counts. */
-async function doubtOfFile(path: string): Promise<string | undefined> {
-  const isCorrupt = (await storedAlarms(nodeFs, path)).includes('CORRUPT');
-  return isCorrupt ? 'the snapshot has a CORRUPT alarm' : undefined;
 }
 
 /** Where a snapshot file goes in a store. */

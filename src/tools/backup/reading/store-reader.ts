@@ -102,8 +102,11 @@ type TimelineOrigin =
   | { readonly kind: 'unknown'; readonly previous: number; readonly reason: string };
 
 /** @throws ToolError if there are no backups; StoreError */
-export async function listStore(location: string): Promise<StoreListing> {
-  const targets = await backupTargets(location);
+export async function listStore(
+  location: string,
+  settings?: UnpackSettings,
+): Promise<StoreListing> {
+  const targets = await backupTargets(location, settings);
   const { inventory, isNamed, manifest } = targets[0] as BackupTarget;
   const kind = isNamed ? 'backup' : 'store';
   return {

@@ -14,6 +14,7 @@ import { alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.
 import { backupOf } from '../../stores/file-names.js';
 import { type BackupStore, StoreError } from '../../stores/store.js';
 import { backupError } from '../backup-error.js';
+import { isDescribed } from '../catalog.js';
 import { withoutDoubtful } from '../doubt.js';
 import { KeyTrial } from '../encryption/key-ids.js';
 import { type Inventory, inventoryOf, laterOrphan, lostEnd, readInventory } from '../inventory.js';
@@ -287,7 +288,7 @@ async function chosenTargets(
   options: CheckOptions,
 ): Promise<readonly BackupTarget[]> {
   const { all, state = {}, keys, demand, onNotice } = options;
-  const targets = await withTimelines(await backupTargets(location, 'ignore'), options);
+  const targets = await withTimelines(await backupTargets(location, options, 'ignore'), options);
   const { store, inventory, isNamed } = targets[0] as BackupTarget;
   if (demand !== undefined && (inventory === undefined || isNamed)) {
     const message = `${location} is a file, but only a directory or a bucket supports point-in-time recovery`;
@@ -298,6 +299,10 @@ async function chosenTargets(
       'invalid-argument',
       '--accept-reset takes a whole store, not a single backup or state',
     );
+  }
+  if (options.acceptsReset && isDescribed(store)) {
+    const message = `--accept-reset cannot be recorded in ${location}, which has the snapshots of another tool`;
+    throw new ToolError('invalid-argument', message, { hint: 'name one of its files instead' });
   }
   if (inventory === undefined) requireLatest(location, state);
   if (all || inventory === undefined) return targets;
@@ -619,6 +624,6 @@ async function checkSnapshot(
 
 /** Returns whether all files of a backup have been removed since its manifest was read. */
 async function isRemoved({ store, name, manifest }: BackupTarget): Promise<boolean> {
-  if (manifest === undefined) return false;
+  if (manifest === undefined || isDescribed(store)) return false;
   return !(await store.list()).some((file) => backupOf(file.name) === name);
 }

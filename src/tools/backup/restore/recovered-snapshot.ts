@@ -16,6 +16,7 @@ import { locationIn } from '../../stores/locations.js';
 import { openStore } from '../../stores/open-store.js';
 import type { BackupStore } from '../../stores/store.js';
 import { isLostFile } from '../backup-error.js';
+import { isDescribed } from '../catalog.js';
 import { withoutDoubtful } from '../doubt.js';
 import { KeyTrial } from '../encryption/key-ids.js';
 import { type Inventory, readInventory } from '../inventory.js';
@@ -127,7 +128,7 @@ export async function recoverSnapshot(options: RecoverOptions): Promise<Recovere
     await snapshotDataDirectory(location, path, options.directory);
     return { ...NO_MANIFEST, path };
   }
-  const targets = await withTimelines(await backupTargets(location), options);
+  const targets = await withTimelines(await backupTargets(location, options), options);
   const chains = await storedChains(location, targets, state, options);
   const latest = targets.at(-1);
   if (latest === undefined) throw new Error('no backup was found');
@@ -408,7 +409,7 @@ async function unpack(target: BackupTarget, options: UnpackOptions): Promise<str
  */
 async function lostManifestHint(target: BackupTarget): Promise<string | undefined> {
   const { store, name, file, manifest } = target;
-  if (!(manifest instanceof Error)) return undefined;
+  if (!(manifest instanceof Error) || isDescribed(store)) return undefined;
   if (!(await store.list()).some((stored) => stored.name === file)) return undefined;
   const removal = manifest.isMissing ? '' : `remove ${store.locate(manifestFile(name))} and `;
   return `its snapshot may still be intact: to restore it without the manifest, ${removal}name ${store.locate(file)}`;

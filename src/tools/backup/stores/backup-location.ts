@@ -7,8 +7,10 @@ import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import { backupOf } from '../../stores/file-names.js';
 import { type FileLocation, objectAt, splitBackupName } from '../../stores/locations.js';
 import { isBucket, isUrl, openStore } from '../../stores/open-store.js';
+import { isSnapshotFolder } from '../../stores/snapshot-files.js';
 import { type BackupStore, StoreError } from '../../stores/store.js';
 import type { CatalogOptions } from '../catalog.js';
+import type { FolderSettings } from '../folders/snapshot-folder.js';
 import { type Inventory, readInventory } from '../inventory.js';
 import { type Manifest, ManifestError } from '../manifest.js';
 import { unreadDeltas } from '../unpacking/gardener-files.js';
@@ -16,7 +18,7 @@ import { unreadDeltas } from '../unpacking/gardener-files.js';
 /*
  * Works out what the user means by the location given to `backup restore`, `backup verify` or
  * `--from`. It may be a whole store (a directory, or a prefix in a bucket), the name or file of one
- * backup in a store, or a snapshot that another tool has made, which has no manifest.
+ * backup in a store, a snapshot that another tool has made, which has no manifest, or a folder of those.
  */
 
 /** In a bucket, a name with one of these extensions is a file. Any other name may be a prefix. */
@@ -48,6 +50,7 @@ export interface BackupTarget {
  */
 export async function backupTargets(
   location: string,
+  settings: FolderSettings = {},
   index?: CatalogOptions['index'],
 ): Promise<readonly BackupTarget[]> {
   const object = isBucket(location) ? objectAt(location) : undefined;
@@ -57,7 +60,7 @@ export async function backupTargets(
     return [await fileTarget(object, index)];
   const named = await backupNamedBy(location, index);
   if (named !== undefined) return [named];
-  const store = await openStore(location);
+  const store = await openStoreOrFolder(location, settings);
   const inventory = await readInventory(store, { index }).catch(async (error: unknown) => {
     // The listing has failed. The location may still name a single object, and the credentials may
     // allow reading that object but not listing the bucket.
@@ -77,6 +80,19 @@ export async function backupTargets(
   const hint = `to read the snapshot of another tool, name its file; among the files are ${others.join(', ')}`;
   const message = `there are no backups in ${withoutUrlSecrets(location)}`;
   throw new ToolError('failed', message, others.length === 0 ? {} : { hint });
+}
+
+/**
+ * Opens a store for reading. A folder of other tools' snapshots is presented as one.
+ * @throws ToolError, StoreError, StoreLocationError
+ */
+export async function openStoreOrFolder(
+  location: string,
+  settings: FolderSettings,
+): Promise<BackupStore> {
+  if (isUrl(location) || !(await isSnapshotFolder(location))) return openStore(location);
+  const { openSnapshotFolder } = await import('../folders/snapshot-folder.js');
+  return openSnapshotFolder(location, settings);
 }
 
 async function backupNamedBy(

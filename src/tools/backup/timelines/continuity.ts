@@ -151,7 +151,7 @@ function findReturn(
   const wasRestored = manifest.raftIndex < manifest.revision;
   const wasReplaced = timelines.some(
     ({ number, chains }) =>
-      number > stored.number && (chains[0] as Chain).manifest.name > latest.name,
+      number > stored.number && (chains[0] as Chain).manifest.startedAt > latest.startedAt,
   );
   return wasRestored && wasReplaced ? suspicion('another cluster has taken its place') : undefined;
 }

@@ -21,7 +21,7 @@ export interface NewBackup {
   readonly fs: Fs;
   /** The path of its snapshot. */
   readonly snapshot: string;
-  readonly source: SnapshotSource;
+  readonly source: Pick<SnapshotSource, 'uncompactedHash'>;
   /** The secret of this machine (`machine-secret.ts`), if the backup is encrypted. */
   readonly secret?: Uint8Array | undefined;
 }

@@ -1,5 +1,5 @@
 import { StoreError } from '../../stores/store.js';
-import { amendManifest } from '../catalog.js';
+import { amendManifest, isDescribed } from '../catalog.js';
 import { hasLostEnd, type Inventory, withManifestFields } from '../inventory.js';
 import { type Manifest, ManifestError } from '../manifest.js';
 import { type Chain, furthestOf } from '../segments/chain.js';
@@ -41,11 +41,13 @@ export async function recordTimelines(
   options: RecordOptions,
 ): Promise<{ readonly inventory: Inventory; readonly reset: EmptyEnd | undefined }> {
   const { store, acceptsReset, all, onNotice } = options;
-  const tryAmending = (name: string, fields: Partial<Manifest>): Promise<void> =>
-    amendManifest(store, name, fields).catch((error: unknown) => {
+  const tryAmending = async (name: string, fields: Partial<Manifest>): Promise<void> => {
+    if (isDescribed(store)) return;
+    await amendManifest(store, name, fields).catch((error: unknown) => {
       if (!(error instanceof StoreError || error instanceof ManifestError)) throw error;
       onNotice?.(`the timeline of ${name} is not in its manifest: ${error.message}`);
     });
+  };
   const compared = await finishComparisons(listed, options);
   for (const [name, fields] of compared) await tryAmending(name, fields);
   const inventory = withManifestFields(listed, compared);

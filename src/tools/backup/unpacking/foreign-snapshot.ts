@@ -19,6 +19,13 @@ const MAX_LINE_CHARACTERS = 1024;
 
 const UNPACK_HINT = 'unpack it, and name the snapshot; etcdkit unpacks age, gzip, zip and zstd';
 
+/** A file holds something, but no database. */
+export class NoSnapshotInside extends BackupDamage {
+  constructor() {
+    super('it does not contain an etcd snapshot');
+  }
+}
+
 interface SnapshotOptions {
   readonly fs: Fs;
   /** Only needed if the file is encrypted. */
@@ -56,7 +63,7 @@ export async function* withoutLayers(file: Chunks, options: SnapshotOptions): Ch
     // If the unpacked content does not begin like a database, refuse it now. Otherwise up to
     // `maxBytes` would be written to disk before anybody notices.
     const isOther = depth > 0 && start.length >= headBytes && !isDatabaseHead(start);
-    if (isOther) throw new BackupDamage('it does not contain an etcd snapshot');
+    if (isOther) throw new NoSnapshotInside();
     yield* content.chunks;
   } finally {
     await content.close();

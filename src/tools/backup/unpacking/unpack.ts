@@ -68,7 +68,7 @@ export async function unpackBackup(options: UnpackOptions): Promise<void> {
   try {
     const { maxBytes = MAX_UNPACKED_BYTES } = options;
     const chunks =
-      manifest === undefined
+      manifest === undefined || manifest.in_folder
         ? withoutLayers(stored(options, read), {
             fs,
             keys,

@@ -189,16 +189,25 @@ export async function unpacking<T>(
  * Returns the backups in a directory or bucket, or undefined if the location is something else.
  * @throws ToolError
  */
-export async function backupsAt(location: string): Promise<StoreListing | undefined> {
+export async function backupsAt(
+  location: string,
+  options?: SourceOptions,
+): Promise<StoreListing | undefined> {
   if ((await isReadOnce(location)) || !(await needsUnpacking(location))) return undefined;
-  const listing = await listingOf(location);
+  const listing = await listingOf(location, options);
   return listing.kind === 'store' ? listing : undefined;
 }
 
-/** @throws ToolError */
-export async function listingOf(location: string): Promise<StoreListing> {
+/**
+ * @param options has the keys for a folder of encrypted snapshots; a store is listed without them
+ * @throws ToolError
+ */
+export async function listingOf(
+  location: string,
+  options: SourceOptions = {},
+): Promise<StoreListing> {
   const { listStore } = await import('../../backup/reading/store-reader.js');
-  return unpacking({}, () => listStore(location));
+  return unpacking(options, (settings) => listStore(location, settings));
 }
 
 class OpenedSource implements Source {
@@ -236,7 +245,8 @@ class OpenedSource implements Source {
     signal?.throwIfAborted();
     if (typeof location === 'string' && !(await isEndpoint(nodeFs, location))) {
       const readsInPlace = readsChanges || readsOneKey;
-      if (others.length === 0 && readsInPlace) this.#backups = await backupsAt(location);
+      if (others.length === 0 && readsInPlace)
+        this.#backups = await backupsAt(location, this.#request);
       this.#isPlace = others.length > 0 || this.#backups !== undefined;
     }
     if (!this.#isPlace) await this.#openLocation();
@@ -377,7 +387,7 @@ class OpenedSource implements Source {
   ): Promise<ExtentGroup> {
     const { extentsOfSource, extentsOfStore } = await import('./places.js');
     const { others: _, past: __, state = {}, ...shared } = this.#request;
-    const backups = this.#backups ?? (await backupsAt(location));
+    const backups = this.#backups ?? (await backupsAt(location, this.#request));
     if (backups !== undefined) {
       return this.#reading(backups, scope, (store) => extentsOfStore(store, state, clusterId));
     }

@@ -8,6 +8,7 @@ import { isLatest, type RecoveryTarget } from '../../../base/recovery-target.js'
 import { ToolError } from '../../../base/tool-error.js';
 import { DatabaseNotFoundError, databasePath } from '../../files/database/database.js';
 import { backupOf, isBackupName } from '../../stores/file-names.js';
+import { isSnapshotFolder } from '../../stores/snapshot-files.js';
 import { isEndpoint } from '../endpoint-text.js';
 
 /*
@@ -30,7 +31,7 @@ export function requireNoBackups(name: string, state: RecoveryTarget): void {
 }
 
 /**
- * Whether a name stands for a bucket, a directory of backups, a backup or a packed file.
+ * Whether a name stands for a bucket, a directory of backups or snapshots, a backup or a packed file.
  * @throws ToolError if the file or directory cannot be read
  */
 export async function needsUnpacking(name: string): Promise<boolean> {
@@ -54,7 +55,8 @@ async function holdsBackups(directory: string): Promise<boolean> {
   } catch (error) {
     if (!(error instanceof DatabaseNotFoundError)) throw error;
   }
-  return (await nodeFs.readDirectory(directory)).some((file) => backupOf(file) !== undefined);
+  const files = await nodeFs.readDirectory(directory);
+  return files.some((file) => backupOf(file) !== undefined) || isSnapshotFolder(directory);
 }
 
 async function isPacked(path: string): Promise<boolean> {
