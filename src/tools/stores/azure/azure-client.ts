@@ -56,7 +56,11 @@ function httpClient(transport: HttpTransport, token: Secret | undefined): IHttpC
       });
       const fields = { toJson: () => headers } as HttpOperationResponse['headers'];
       const response = { request, status, headers: fields };
-      if (request.streamResponseStatusCodes?.has(status)) {
+      // Older releases of the SDK list the statuses of a download, and newer ones ask for any.
+      const isStream = [status, Infinity].some((each) =>
+        request.streamResponseStatusCodes?.has(each),
+      );
+      if (isStream && status < 300) {
         return { ...response, readableStreamBody: body };
       }
       const text = bareXml(await limitedText(body));
