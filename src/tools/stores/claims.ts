@@ -87,7 +87,10 @@ export class Claims {
       const isComplete = entries.some((entry) => entry.name === manifestFile(backup));
       const removal = isComplete ? this.#files.remove(name) : this.#removeFiles(backup, entries);
       // Ignore a failed removal: this cleanup must not prevent the caller from making a backup.
-      await removal.catch(unlessRefused);
+      const failure = await removal.catch((error: unknown) => unlessRefused(error) ?? error);
+      // Credentials that may not delete leave the claim of every backup, so trying them all would
+      // make each backup slower than the last.
+      if (isComplete && isFileRefusal(failure) && failure.refusal === 'unreadable') return;
     }
   }
 

@@ -126,9 +126,15 @@ export class AzureBucket implements Bucket {
    * because a copy has the size of its source before it has the content.
    */
   async copy(from: string, key: string): Promise<void> {
-    await this.#requests.run({ key }, (container) =>
-      container.getBlobClient(key).beginCopyFromURL(container.getBlobClient(from).url),
-    );
+    await this.#requests
+      .run({ key }, (container) =>
+        container.getBlobClient(key).beginCopyFromURL(container.getBlobClient(from).url),
+      )
+      .catch((error: unknown) => {
+        // An attempt whose answer was lost has begun the copy. Until that ends, nothing else can be
+        // written to the blob.
+        if (!(error instanceof ServiceError && error.code === 'PendingCopyOperation')) throw error;
+      });
     for (let checks = 0; ; checks++) {
       const { copyStatus, copyId = '' } = await this.#run({ key }, (blob) => blob.getProperties());
       if (copyStatus === 'success') return;

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import {
   ABANDONED_MILLIS,
   type ClaimFiles,
@@ -9,6 +10,7 @@ import { backupOf, manifestFile } from '../file-names.js';
 import {
   type BackupStore,
   type Claim,
+  isFileRefusal,
   type StoredFile,
   StoreError,
   type UnpublishedFile,
@@ -118,12 +120,18 @@ export class BucketStore implements BackupStore, ClaimFiles {
 
   async create(name: string, signal?: AbortSignal): Promise<UnpublishedFile> {
     const request = { key: this.#key(name), retryMillis: this.#options.uploadRetryMillis, signal };
-    return new BucketUpload(this.#bucket, request, this.locate(name));
+    return new BucketUpload(this.#bucket, request, {
+      place: this.locate(name),
+      hasContent: (sha256) => this.#hasContent(name, sha256),
+    });
   }
 
   /** Makes a server-side copy. Some services refuse to copy objects larger than 5 GB. */
-  async duplicate({ name }: { readonly name: string }, to: string): Promise<boolean> {
-    const source = this.#key(name);
+  async duplicate(
+    from: { readonly name: string; readonly sha256: string },
+    to: string,
+  ): Promise<boolean> {
+    const source = this.#key(from.name);
     const key = this.#key(to);
     try {
       const bytes = await this.#bucket.sizeOf({ key: source });
@@ -131,8 +139,10 @@ export class BucketStore implements BackupStore, ClaimFiles {
       await this.#bucket.copy(source, key);
       return (await this.#bucket.sizeOf({ key })) === bytes;
     } catch (error) {
-      if (error instanceof StoreError) return false;
-      throw error;
+      if (!(error instanceof StoreError)) throw error;
+      // An attempt whose answer was lost may have made the copy. A locked bucket would then refuse
+      // the caller's upload too.
+      return this.#hasContent(to, from.sha256);
     }
   }
 
@@ -162,8 +172,28 @@ export class BucketStore implements BackupStore, ClaimFiles {
     }
   }
 
-  createExclusively(name: string): Promise<boolean> {
-    return this.#bucket.createExclusively(this.#key(name));
+  async createExclusively(name: string): Promise<boolean> {
+    const key = this.#key(name);
+    try {
+      return await this.#bucket.createExclusively(key);
+    } catch (error) {
+      // A service may check the lock of an existing object before the condition.
+      const isLocked = isFileRefusal(error) && error.refusal === 'locked';
+      if (isLocked && (await this.#bucket.sizeOf({ key })) !== undefined) return false;
+      throw error;
+    }
+  }
+
+  /** Downloads a file, because the checksums that services report depend on how it was stored. */
+  async #hasContent(name: string, sha256: string): Promise<boolean> {
+    const hash = createHash('sha256');
+    try {
+      for await (const chunk of this.read(name)) hash.update(chunk);
+    } catch (error) {
+      if (error instanceof StoreError) return false;
+      throw error;
+    }
+    return hash.digest('hex') === sha256;
   }
 
   #page(prefix: string, token: string | undefined): Promise<Page> {

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { MINUTE } from '../../../base/period.js';
 import { StoreError, type UnpublishedFile, unlessRefused } from '../store.js';
 import { ServiceError } from './answers.js';
@@ -22,6 +23,14 @@ interface Part {
   size: number;
 }
 
+/** The object that an upload creates. */
+export interface UploadTarget {
+  /** Its URL, as shown to users. */
+  readonly place: string;
+  /** Whether it is there, with this SHA-256 in hexadecimal. False if that cannot be found out. */
+  hasContent(sha256: string): Promise<boolean>;
+}
+
 /**
  * Uploads an object. A small object takes one request; a larger one is sent in parts as the data is
  * written. The object becomes visible when it is complete. Two parts are held in memory: one is
@@ -30,21 +39,22 @@ interface Part {
 export class BucketUpload implements UnpublishedFile {
   readonly #bucket: Bucket;
   readonly #request: ObjectRequest;
-  readonly #place: string;
+  readonly #target: UploadTarget;
+  readonly #hash = createHash('sha256');
   #part = newPart();
   #upload: PartUpload | undefined;
   #sending: Promise<void> = Promise.resolve();
   #bytes = 0;
   #isDone = false;
 
-  /** @param place URL of the object, as shown to users */
-  constructor(bucket: Bucket, request: ObjectRequest, place: string) {
+  constructor(bucket: Bucket, request: ObjectRequest, target: UploadTarget) {
     this.#bucket = bucket;
     this.#request = { ...request, retryMillis: request.retryMillis ?? UPLOAD_RETRY_MILLIS };
-    this.#place = place;
+    this.#target = target;
   }
 
   async write(chunk: Uint8Array): Promise<void> {
+    this.#hash.update(chunk);
     for (let at = 0; at < chunk.length;) {
       if (this.#part.size === PART_BYTES) await this.#startPart();
       const fitting = chunk.subarray(at, at + PART_BYTES - this.#part.size);
@@ -56,13 +66,15 @@ export class BucketUpload implements UnpublishedFile {
   }
 
   async publish(): Promise<void> {
-    const isConfirmed =
-      this.#upload === undefined
-        ? await this.#bucket.put(this.#request, collected(this.#part))
-        : await this.#finish(this.#upload);
-    if (!isConfirmed && !(await this.#isStored())) {
-      const reason = 'the service took the file, but has not stored it';
-      throw new StoreError(`${this.#place}: ${reason}`, undefined);
+    await this.#sending;
+    try {
+      await this.#complete();
+    } catch (error) {
+      // An earlier attempt may have stored the object although its answer was lost. A locked bucket
+      // then refuses to replace it, and any service may have forgotten the upload. The size would
+      // not tell this object from an older one, such as a manifest with another date.
+      const isRefusal = error instanceof ServiceError && !error.isTemporary;
+      if (!isRefusal || !(await this.#target.hasContent(this.#hash.digest('hex')))) throw error;
     }
     this.#isDone = true;
   }
@@ -81,7 +93,7 @@ export class BucketUpload implements UnpublishedFile {
     this.#upload ??= await this.#bucket.beginUpload(this.#request);
     await this.#sending;
     if (this.#bytes === MAX_PARTS * PART_BYTES) {
-      throw new StoreError(`${this.#place} is too large for an object`, undefined);
+      throw new StoreError(`${this.#target.place} is too large for an object`, undefined);
     }
     const part = this.#part;
     this.#part = newPart();
@@ -90,24 +102,14 @@ export class BucketUpload implements UnpublishedFile {
     this.#sending.catch(() => {});
   }
 
-  /** Returns whether the object is known to be stored. */
-  async #finish(upload: PartUpload): Promise<boolean> {
-    await this.#sending;
-    try {
-      await upload.finish(collected(this.#part));
-      return false;
-    } catch (error) {
-      // An earlier attempt may have completed the upload although its answer was lost. The service
-      // then no longer knows the upload.
-      const isUnknown =
-        error instanceof ServiceError && (error.status === 404 || error.code === 'NoSuchUpload');
-      if (isUnknown && (await this.#isStored())) return true;
-      throw error;
-    }
-  }
-
-  async #isStored(): Promise<boolean> {
-    return (await this.#bucket.sizeOf(this.#request)) === this.#bytes;
+  /** Sends the last request, which makes the object visible. */
+  async #complete(): Promise<void> {
+    const rest = collected(this.#part);
+    if (this.#upload !== undefined) await this.#upload.finish(rest);
+    else if (await this.#bucket.put(this.#request, rest)) return;
+    if ((await this.#bucket.sizeOf(this.#request)) === this.#bytes) return;
+    const reason = 'the service took the file, but has not stored it';
+    throw new StoreError(`${this.#target.place}: ${reason}`, undefined);
   }
 }
 

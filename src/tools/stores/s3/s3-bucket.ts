@@ -12,7 +12,7 @@ import {
   type Remainder,
 } from '../bucket/bucket.js';
 import type { Requests } from '../bucket/requests.js';
-import { unlessRefused } from '../store.js';
+import { StoreError, unlessRefused } from '../store.js';
 import type { S3Credentials } from './s3-errors.js';
 import type { S3Location } from './s3-location.js';
 import { encoded } from './s3-transport.js';
@@ -21,6 +21,9 @@ import { encoded } from './s3-transport.js';
 const TAKEN_STATUS = [409, 412];
 /** The statuses with which services refuse a condition that they do not support. */
 const UNSUPPORTED_STATUS = [400, 405, 501];
+
+/** How many objects are listed to find out whether one of them exists. */
+const NEIGHBOURS = 100;
 
 const ARCHIVE_CLASSES = ['GLACIER', 'DEEP_ARCHIVE'];
 
@@ -81,11 +84,12 @@ export class S3Bucket implements Bucket {
     } catch (error) {
       if (!(error instanceof ServiceError && error.concernsCredentials)) return unlessAbsent(error);
       // The response to HEAD has no body, and so gives no reason. Repeat the request as a GET,
-      // which is refused in the same way but says why.
+      // which is refused in the same way but says why, and finds out whether the object is missing.
       const reason = await this.download(request.key).then(
         ({ body }) => void body.destroy(),
         (refusal: unknown) => refusal,
       );
+      if (reason instanceof StoreError && reason.isMissing) return undefined;
       throw reason instanceof ServiceError && reason.status === error.status ? reason : error;
     }
   }
@@ -96,9 +100,35 @@ export class S3Bucket implements Bucket {
       IfMatch: remainder?.version,
       Range: remainder?.from ? `bytes=${remainder.from}-` : undefined,
     };
-    const answer = await this.#requests.run({ key }, (sdk) => sdk.getObject(input));
+    const answer = await this.#requests
+      .run({ key }, (sdk) => sdk.getObject(input))
+      .catch(async (error: unknown) => {
+        const isDenial = error instanceof ServiceError && error.code === 'AccessDenied';
+        if (!isDenial || !(await this.#isUnlisted(key))) throw error;
+        throw new StoreError(`${this.#location.title}/${key}: no such file`, error, 'missing');
+      });
     const { Body, ContentLength: bytes, ETag: version, ContentRange: range } = answer;
     return { body: Body as Readable, bytes, version, range };
+  }
+
+  /**
+   * Whether a listing proves that an object does not exist. A service may answer 403 in place of 404
+   * unless the access key may list the whole bucket. This lists with the store's own prefix, which
+   * may be the only one that is allowed, and begins just before the object.
+   */
+  async #isUnlisted(key: string): Promise<boolean> {
+    const { bucket: Bucket, prefix: Prefix } = this.#location;
+    const StartAfter = key.replace(/.$/su, '');
+    const input = { Bucket, Prefix, Delimiter: '/', StartAfter, MaxKeys: NEIGHBOURS };
+    const page = await this.#requests
+      .run({}, (sdk) => sdk.listObjectsV2(input))
+      .catch(unlessRefused);
+    if (page === undefined) return false;
+    const order = (page.Contents ?? []).map(({ Key = '' }) =>
+      Buffer.from(Key).compare(Buffer.from(key)),
+    );
+    const isLastPage = page.IsTruncated !== true && !page.NextContinuationToken;
+    return !order.includes(0) && (isLastPage || order.includes(1));
   }
 
   /**

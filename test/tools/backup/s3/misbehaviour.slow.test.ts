@@ -18,6 +18,7 @@ isolateFromAws();
 const SMALL = Buffer.from('0123456789');
 /** Needs two parts. */
 const LARGE = Buffer.alloc(8 * 1024 * 1024 + 1, 'x');
+const OLD = { name: 'old', sha256: createHash('sha256').update(SMALL).digest('hex') };
 const DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n';
 
 type Answer = (response: ServerResponse, root: string) => unknown;
@@ -67,9 +68,9 @@ describe.each(Object.entries(FALSE_SUCCESSES))('the status 200 with %s', (_name,
 
   it('is not a copy', async () => {
     const { bucket, store } = await bucketWith(fault('copy', 'CopyObjectResult'));
-    expect(await store.duplicate({ name: 'old' }, 'new')).toBe(false);
+    expect(await store.duplicate(OLD, 'new')).toBe(false);
     bucket.fault = fault('copy', 'CopyObjectResult', 1);
-    expect(await store.duplicate({ name: 'old' }, 'new')).toBe(true);
+    expect(await store.duplicate(OLD, 'new')).toBe(true);
     expect(bucket.objects.get('new')).toEqual(SMALL);
   });
 
@@ -100,7 +101,7 @@ describe('a service that misbehaves', () => {
     );
     await expect(put(store, 'new', LARGE)).rejects.toThrow('has not stored it');
     bucket.fault = failing('copy', (at) => at.end('<CopyObjectResult/>'));
-    expect(await store.duplicate({ name: 'old' }, 'new')).toBe(false);
+    expect(await store.duplicate(OLD, 'new')).toBe(false);
     bucket.fault = failing('part', (at) => at.end());
     await expect(put(store, 'new', LARGE)).rejects.toThrow('did not confirm part 1');
     bucket.fault = failing('delete', (at) => refuse(at, 200, 'AccessDenied'));
