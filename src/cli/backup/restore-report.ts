@@ -4,11 +4,14 @@ import { quoteGo } from '../../base/go-format.js';
 import { isoText } from '../../base/period.js';
 import { shownText } from '../../base/shown-key.js';
 import type { RestoredBackup, RestoredNode } from '../../tools/backup/restore/restore-backup.js';
+import { startCommand } from '../../tools/doctor/advice.js';
+import type { RestoreFormat } from '../../tools/files/snapshot-restore/snapshot-restore.js';
 import { readinessJson } from './drill-report.js';
 
 /** What `backup restore` has created. */
 interface RestoreReport extends RestoredBackup {
   readonly isForKubernetes: boolean;
+  readonly format: RestoreFormat;
   /** Whether all members of the cluster were restored. */
   readonly isWholeCluster: boolean;
   /** The snapshot file that was written instead of data directories. */
@@ -16,15 +19,6 @@ interface RestoreReport extends RestoredBackup {
 }
 
 const SHOWN_DIRECTORIES = 8;
-const START_STEPS = [
-  'Start all members with the same flags as before, except for --data-dir.',
-  'Wait until `etcdctl endpoint health --cluster` succeeds.',
-];
-const CLUSTER_STEPS = [
-  'Stop all members of the old cluster.',
-  'Move each directory to the host of its member.',
-  ...START_STEPS,
-];
 
 /** Says what was restored, and what to do next. */
 export function reportText(report: RestoreReport): string {
@@ -49,11 +43,35 @@ export function reportText(report: RestoreReport): string {
 function startSteps(report: RestoreReport): string[] {
   const { members, isWholeCluster, isForKubernetes } = report;
   if (members.length > 0 && isForKubernetes) return kubernetesSteps(report);
-  return members.length > 0 && isWholeCluster ? CLUSTER_STEPS : [];
+  if (members.length === 0 || !isWholeCluster) return [];
+  return ['Stop all members of the old cluster.', ...memberSteps(report)];
+}
+
+/**
+ * Returns the steps that start the restored members. A member that starts with its old name and
+ * addresses would listen where the others do not look for it.
+ */
+function memberSteps({ members, format: program }: RestoreReport): string[] {
+  const commands = members.map(({ name, directory: path, walDirectory, ...cluster }) =>
+    startCommand(
+      { path, program, walDirectory },
+      { name, peerUrls: cluster.peerUrls.split(','), clientUrls: [] },
+      [`--initial-cluster=${cluster.initialCluster}`],
+    ),
+  );
+  return [
+    'Move each directory to the host of its member.',
+    [
+      'Start all members. Change --data-dir to where you have moved the directory, and add the flags for clients and TLS that fit each host:',
+      ...commands,
+    ].join('\n     '),
+    'Wait until `etcdctl endpoint health --cluster` succeeds.',
+  ];
 }
 
 export function reportJson(report: RestoreReport): string {
-  const { revision, bumpRevision, members, alarms, snapshot, node } = report;
+  const { revision, bumpRevision, alarms, snapshot, node } = report;
+  const members = report.members.map(({ name, directory }) => ({ name, directory }));
   const active = alarms.length === 0 ? {} : { alarms };
   const more = { snapshot, ...(node && nodeJson(node)) };
   return `${JSON.stringify({ revision, bumpRevision: Number(bumpRevision), members, ...active, ...more })}\n`;
@@ -108,8 +126,7 @@ function kubernetesSteps(report: RestoreReport): string[] {
     'Stop kube-apiserver on all control plane nodes.',
     'Stop all members of etcd.',
     ...(isWholeCluster ? [] : [others]),
-    'Move each directory to the host of its member.',
-    ...START_STEPS,
+    ...memberSteps(report),
     'Start kube-apiserver on all control plane nodes.',
     'Restart kube-controller-manager and kube-scheduler.',
     'Restart kubelet on all nodes, and then operators and other controllers.',

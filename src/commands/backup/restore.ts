@@ -130,7 +130,8 @@ export default class BackupRestore extends RestoreCommand {
       return this.write(`${isJson(this.format) ? JSON.stringify({ members: [] }) : text}\n`);
     }
     const isForKubernetes = request.isForKubernetes || result.bumpRevision !== options.bumpRevision;
-    const report = { ...result, snapshot, isForKubernetes, isWholeCluster: flags['all-members'] };
+    const isWholeCluster = flags['all-members'];
+    const report = { ...result, snapshot, isForKubernetes, isWholeCluster, format: options.format };
     const text = isJson(this.format) ? reportJson(report) : reportText(report);
     if (output?.isStdout) terminal.error(text);
     else await this.write(text);

@@ -129,6 +129,22 @@ describe.skipIf(IS_WINDOWS)('a restore with static pods', () => {
     expectRefusal(await restore(node.flag), 'neither this machine nor the backup');
   });
 
+  it('prints the flags for the manifest only if the member gets another address', async () => {
+    const { node, secret, backUpNode, restore } = await controlPlane();
+    await secret('db', 'key1');
+    await backUpNode();
+    expect((await restore(node.flag)).stdout).not.toContain('peer URLs');
+    rmSync(node.data, { recursive: true });
+    const flags = [
+      '--initial-advertise-peer-urls=http://127.0.0.1:2',
+      '--initial-cluster=cp1=http://127.0.0.1:2',
+    ];
+    const { stdout } = await restore(`${node.flag} ${flags.join(' ')}`);
+    expect(stdout).toContain(`${node.manifests}/etcd.yaml has other peer URLs`);
+    expect(stdout.match(/--initial-\S+/g)).toEqual(flags);
+    expect((await stateOf(node)).members).toBe('cp1=http://127.0.0.1:2');
+  });
+
   it('gives all nodes the same members and revision', async () => {
     const { root, store, key, endpoint, fill, restore, verify, secret } = await controlPlane();
     const urls = ['a', 'b', 'c'].map((name, at) => [name, `http://127.0.0.1:${at + 1}`] as const);

@@ -66,7 +66,7 @@ export function podSteps(
     const text = 'Move the manifests back or, if the node has lost its files, restore them:';
     steps.push(step(text, [filesCommand(restore, node, '/')]));
   }
-  steps.push(...renewalSteps(expired));
+  steps.push(...addressSteps(pod), ...renewalSteps(expired));
   if (isLocal)
     steps.push('Move any stopped static pods back, and restart those that kept running.');
   return [
@@ -79,6 +79,18 @@ export function podSteps(
     ]),
     'Restart the kubelets of the workers, and then operators and other controllers.',
   ];
+}
+
+/** The other members look for this one at its restored peer URLs, whatever its manifest says. */
+function addressSteps({ member, destination }: PodPlan): string[] {
+  const sorted = (urls: string): string => urls.split(',').sort().join();
+  if (sorted(member.peerUrls) === sorted(destination.peerUrls)) return [];
+  const text = `${shownText(member.unit ?? member.manifest)} has other peer URLs than the restored member. Give etcd these flags there, and make its other addresses and its certificates fit, above all --listen-peer-urls:`;
+  const flags = [
+    `--initial-advertise-peer-urls=${destination.peerUrls}`,
+    `--initial-cluster=${destination.initialCluster}`,
+  ];
+  return [step(text, flags.map(shellWord))];
 }
 
 export function step(text: string, commands: readonly string[]): string {

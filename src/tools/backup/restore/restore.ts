@@ -8,7 +8,6 @@ import { recordedMismatch } from '../../files/members/recorded-mismatch.js';
 import {
   type DirectoryOptions,
   type MemberTarget,
-  type RestoredMember,
   restoreCluster,
   restoreMember,
 } from '../../files/snapshot-restore/data-directories.js';
@@ -78,7 +77,7 @@ export interface RestoreOptions
 }
 
 export interface RestoredData {
-  readonly members: readonly RestoredMember[];
+  readonly members: readonly MemberTarget[];
   /** The alarms that the restored cluster starts with. */
   readonly alarms: readonly AlarmName[];
   readonly bumpRevision: bigint;
@@ -179,18 +178,18 @@ async function createMember(
   { path, isDisposable }: RestoreInput,
   member: MemberTarget,
   options: RestoreOptions,
-): Promise<readonly RestoredMember[]> {
+): Promise<readonly MemberTarget[]> {
   await options.abortable((signal) =>
     restoreMember(member, { ...options, path, isDisposable, signal }),
   );
-  return [{ name: member.name, directory: member.directory }];
+  return [member];
 }
 
 async function createAllMembers(
   { path, backup }: RestoreInput,
   { parent, initialCluster }: AllMembers,
   options: RestoreOptions,
-): Promise<readonly RestoredMember[]> {
+): Promise<readonly MemberTarget[]> {
   if (initialCluster === undefined) await requireCurrentMembers(backup);
   return options.abortable((signal) =>
     restoreCluster(parent, initialCluster, { ...options, path, signal }),

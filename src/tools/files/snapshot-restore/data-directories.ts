@@ -51,12 +51,9 @@ export interface DirectoryOptions
 }
 
 /** A member and its new data directory. */
-export interface RestoredMember {
+export interface MemberTarget {
   readonly name: string;
   readonly directory: string;
-}
-
-export interface MemberTarget extends RestoredMember {
   /** Default: in the data directory. */
   readonly walDirectory?: string | undefined;
   /** The member's peer URLs, separated by commas. */
@@ -108,7 +105,7 @@ export async function restoreCluster(
   parent: string,
   initialCluster: string | undefined,
   options: DirectoryOptions,
-): Promise<readonly RestoredMember[]> {
+): Promise<readonly MemberTarget[]> {
   const members =
     initialCluster === undefined
       ? await membersIn(options.path)
@@ -120,14 +117,12 @@ export async function restoreCluster(
     throw new ToolError('invalid-argument', message, { hint });
   }
   const urls = members.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`));
-  const restored: RestoredMember[] = [];
+  const restored: MemberTarget[] = [];
   try {
     for (const { name, peerUrls } of members) {
-      const member = { name, directory: join(parent, `${name}.etcd`) };
-      await restoreMember(
-        { ...member, peerUrls: peerUrls.join(), initialCluster: urls.join() },
-        options,
-      );
+      const directory = join(parent, `${name}.etcd`);
+      const member = { name, directory, peerUrls: peerUrls.join(), initialCluster: urls.join() };
+      await restoreMember(member, options);
       restored.push(member);
     }
     return restored;
