@@ -13,6 +13,26 @@ export const AREAS = {
       'test/safety/retention.smoke.test.ts',
     ],
   },
+  // The areas of backups name only tests of `npm test`, which must notice every loss.
+  restored: {
+    sources: [
+      'src/tools/backup/restore/{living-cluster,living-peers,known-users}.ts',
+      'src/tools/backup/unpacking/gardener-files.ts',
+    ],
+    tests: ['test/safety/{living-cluster,follower,restored-state}.smoke.test.ts'],
+  },
+  stored: {
+    sources: [
+      'src/tools/past/backlog.ts',
+      'src/tools/backup/following/{outage,stopping}.ts',
+      'src/tools/stores/bucket/{bucket-store,bucket-upload}.ts',
+    ],
+    tests: [
+      'test/safety/{backlog,follower}.smoke.test.ts',
+      'test/commands/backup-follow.smoke.test.ts',
+      'test/tools/backup/{s3,stores}/*.smoke.test.ts',
+    ],
+  },
   written: {
     sources: [
       'src/tools/write/{apply,import,state,revert}-plan.ts',
