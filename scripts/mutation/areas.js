@@ -30,6 +30,7 @@ export const AREAS = {
     tests: [
       'test/safety/{backlog,follower}.smoke.test.ts',
       'test/commands/backup-follow.smoke.test.ts',
+      'test/tools/backup/following/stopping.test.ts',
       'test/tools/backup/{s3,stores}/*.smoke.test.ts',
     ],
   },

@@ -1,5 +1,6 @@
 /** A continuous backup neither ends well with changes unstored, nor hides what no watch reports. */
 
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { MINUTE } from '../../src/base/period.js';
@@ -13,9 +14,9 @@ import { Followers } from '../tools/backup/window/followers.js';
 import { expectRefusal } from './support.js';
 
 /** Starts a follower that has stored the revisions 2 and 3. */
-async function following(flags: string[] = []) {
+async function following() {
   const store = join(await tempDir(), 'store');
-  const member = await backedUpMember(store, { flags });
+  const member = await backedUpMember(store);
   const link = await startSwitchedLink(member.endpoint);
   onTestFinished(() => link.close());
   const followers = new Followers(store);
@@ -52,6 +53,16 @@ it('a follower that is stopped fails if it cannot ask for the last changes', asy
   const stopping = running.stop().catch(shortfallsOf);
   followers.clock.advance(15_000);
   expect(await stopping).toMatchObject([{ text: expect.stringContaining('revision 3') }]);
+});
+
+it('a follower makes a new backup if the store has lost the one that it extends', async () => {
+  const { store, followers, fill } = await following();
+  const [{ file }] = await listed(store);
+  await rm(join(store, file.name));
+  await followers.wait(2 * MINUTE);
+  const revision = await fill(1);
+  await followers.stored(revision);
+  expect(await restored(store)).toMatchObject({ exitCode: 0, revision });
 });
 
 it('a follower adds no changes of another cluster, even if it has the same ones so far', async () => {

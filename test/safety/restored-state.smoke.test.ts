@@ -6,13 +6,15 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { amendManifest, readManifest } from '../../src/tools/backup/catalog.js';
 import { decodeManifest, encodeManifest, type Manifest } from '../../src/tools/backup/manifest.js';
+import { planRecovery } from '../../src/tools/backup/rebuilding/recovery-plan.js';
 import { writeMark } from '../../src/tools/backup/segments/marks.js';
 import { parseSegment } from '../../src/tools/backup/segments/segment.js';
 import { openStore } from '../../src/tools/stores/open-store.js';
 import { backedUpMember, listed, restored } from '../commands/backup-scene.js';
 import { Site } from '../commands/timelines/site.js';
 import { tempDir } from '../support/temp-dir.js';
-import { backup, nameOf } from '../tools/backup/window/listing.js';
+import { backup, listing, nameOf, timeOf } from '../tools/backup/window/listing.js';
+import { MemoryStore } from '../tools/backup/window/memory-store.js';
 import { expectRefusal, run, succeed } from './support.js';
 
 /** A store with one backup, of revision 2. */
@@ -51,6 +53,18 @@ describe('a snapshot', () => {
     await writeFile(`${root}/Incr-00000003-00000009-1790000060`, '');
     await expectNoRestore([full], "up to revision 9, are in Gardener's deltas");
     expect((await restored(full, '--rev=2')).exitCode).toBe(0);
+  });
+
+  it('is not restored if a damaged name hides its users', async () => {
+    const { root, endpoint } = await backedUp();
+    await succeed(`snapshot save ${root}/plain.db --endpoints=${endpoint}`);
+    const text = await readFile(`${root}/plain.db`, 'latin1');
+    await writeFile(`${root}/renamed.db`, text.replaceAll('authUsers', 'authUserz'), 'latin1');
+    const line = (name: string) =>
+      `snapshot restore ${root}/${name}.db --skip-hash-check --data-dir=${root}/${name}`;
+    await succeed(line('plain'));
+    expectRefusal(await run(line('renamed')), 'authUsers');
+    expect(existsSync(`${root}/renamed`)).toBe(false);
   });
 
   it('is not restored into the WAL of another member', async () => {
@@ -169,6 +183,17 @@ describe('stored changes', () => {
     expect((await restored(site.store, '--rev=2')).exitCode).toBe(0);
   });
 
+  it('give no state for a time around which the clock was set back', async () => {
+    const revisionOn = async (day: number, ...changes: [number, number, number][]) => {
+      const made = backup(0, 1, changes);
+      const { chains } = listing([made]);
+      const store = await MemoryStore.with(made);
+      return (await planRecovery(store, chains, { timeMillis: timeOf(day) })).revision;
+    };
+    expect(await revisionOn(3, [2, 2, 2], [3, 3, 3], [4, 4, 6])).toBe(3);
+    await expect(revisionOn(3, [2, 2, 5], [3, 3, 3], [4, 4, 6])).rejects.toThrow('was set back');
+  });
+
   it('fail the check and the restore if the newest are lost', async () => {
     const { site, store, manifest } = await followed();
     await writeMark(store, { backup: manifest.name, kind: 'members', revision: 3 });
@@ -217,6 +242,39 @@ it('a revision that a restore has dropped is restored only with its timeline', a
   expect((await restored(site.store, '--rev=4', '--timeline=1')).exitCode).toBe(0);
   const [{ file }] = await listed(site.store);
   await expectNoRestore([join(site.store, file.name), '--timeline=2'], 'is not on timeline 2');
+});
+
+it('a member that is late for a restore gets its bump, and no other one guesses', async () => {
+  const site = await Site.start();
+  await site.member.put('/a', 'kept');
+  await site.backUp();
+  expect((await site.restore('--for=kubernetes')).exitCode).toBe(0);
+  await site.backUp();
+  const restore = (url: string) =>
+    restored(
+      ...[site.store, '--timeline=1', '--for=kubernetes', '--name=b', '-w=json'],
+      ...[
+        `--initial-advertise-peer-urls=${url}`,
+        `--initial-cluster=a=http://127.0.0.1:1,b=${url}`,
+      ],
+    );
+  const late = 'http://127.0.0.1:2';
+  // All members have started, so this is a second restore, which must not repeat their revisions.
+  expect(JSON.parse((await restore(late)).stdout).bumpRevision).toBeGreaterThan(1e9);
+
+  // The backup of a cluster in which b has not started yet.
+  const [first, second] = [site.newPath(), site.newPath()];
+  await site.succeed(
+    `backup restore STORE --timeline=1 --for=kubernetes --all-members --to=${first} --bump-revision=1000000000 --mark-compacted --initial-cluster=b=${late}`,
+  );
+  await site.succeed(
+    `backup restore ${first}/b.etcd/member/snap/db --skip-hash-check --to-snapshot=${second}`,
+  );
+  await site.succeed(
+    `backup run --from=${second} --to=${site.store} --taken-at=${new Date().toISOString()}`,
+  );
+  expect(JSON.parse((await restore(late)).stdout).bumpRevision).toBe(1e9);
+  expectRefusal(await restore('http://127.0.0.1:3'), 'may still be in progress');
 });
 
 it('a backup whose manifest cannot be read is not pruned by its name', async () => {
