@@ -87,7 +87,8 @@ async function follow(caller: RpcCaller) {
   let changes = 0;
   for await (const revisions of new RevisionFeed(own.client.caller, { range, after: 1, backlog })) {
     const events = revisions.flatMap((each) => each.events);
-    changes += events.filter(({ kv }) => kv?.value.toString().startsWith('own')).length;
+    expect(events.find(({ kv }) => !kv?.value.toString().startsWith('own'))).toBeUndefined();
+    changes += events.length;
     if ((revisions.at(-1)?.revision ?? 0) >= last) break;
   }
   return { missed: last - 1 - changes, notices };
