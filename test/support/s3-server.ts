@@ -1,7 +1,8 @@
 import { hasGoServer, preparedServer, startServerProcess } from './prepared-server.js';
+import { S3_KEYS } from './s3-keys.js';
 
-/** The access key of a client that may write. */
-export const S3_KEYS = { AWS_ACCESS_KEY_ID: 'writer', AWS_SECRET_ACCESS_KEY: 'writer-secret' };
+export { S3_KEYS };
+
 /** The access key of a client that may only read. */
 export const S3_READ_KEYS = { AWS_ACCESS_KEY_ID: 'reader', AWS_SECRET_ACCESS_KEY: 'reader-secret' };
 /** The name of the bucket on the server. */

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { startEtcd } from '../../../../src/testing.js';
 import { expectRefusal, run, succeed } from '../../../safety/support.js';
 import { isolateFromAws } from '../../../support/aws-isolation.js';
-import { S3_KEYS } from '../../../support/s3-server.js';
+import { S3_KEYS } from '../../../support/s3-keys.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { mockBucket, type Operation, refuse } from './mock-bucket.js';
 import { contentOf, open, put } from './stores.js';

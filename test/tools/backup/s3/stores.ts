@@ -4,7 +4,7 @@ import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import type { BucketOptions } from '../../../../src/tools/stores/bucket/bucket.js';
 import { openS3Store } from '../../../../src/tools/stores/s3/open-s3-store.js';
 import type { BackupStore } from '../../../../src/tools/stores/store.js';
-import { S3_KEYS } from '../../../support/s3-server.js';
+import { S3_KEYS } from '../../../support/s3-keys.js';
 
 /** Opens a bucket with the keys of the test server and without AWS files. */
 export function open(location: string, options: Partial<BucketOptions> = {}) {

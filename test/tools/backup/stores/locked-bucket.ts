@@ -4,7 +4,7 @@ import { type MockRequest, mockBucket, mockService, refuse } from '../s3/mock-bu
 
 /* Buckets of the three clouds in which no object can be replaced or removed. */
 
-export interface LockedBucket {
+interface LockedBucket {
   readonly location: string;
   readonly objects: Map<string, Buffer>;
   /** The next write of such a name is carried out, and then the connection breaks. */

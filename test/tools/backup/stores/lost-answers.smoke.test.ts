@@ -5,7 +5,7 @@ import { openStore } from '../../../../src/tools/stores/open-store.js';
 import { succeed } from '../../../safety/support.js';
 import { isolateFromAws, setVariables } from '../../../support/aws-isolation.js';
 import { AZURE_ACCOUNT, AZURE_KEY } from '../../../support/cloud-servers.js';
-import { S3_KEYS } from '../../../support/s3-server.js';
+import { S3_KEYS } from '../../../support/s3-keys.js';
 import { mockBucket, mockService, refuse } from '../s3/mock-bucket.js';
 import { put } from '../s3/stores.js';
 import { LOCKED_BUCKETS } from './locked-bucket.js';
