@@ -56,8 +56,9 @@ export class ExitReason {
     }
   }
 
-  get text(): string {
-    return this.#fatal ?? this.#lastProblem ?? 'its log gives no reason';
+  /** @param wasKilled whether a signal has ended it, for which an earlier complaint is no reason */
+  text(wasKilled: boolean): string {
+    return this.#fatal ?? (wasKilled ? undefined : this.#lastProblem) ?? 'its log gives no reason';
   }
 }
 

@@ -25,7 +25,7 @@ export class EtcdProcess {
     });
     this.ended = this.#child.ended.then((how) => {
       this.#isRunning = false;
-      return `${how}: ${reason.text}`;
+      return `${how}: ${reason.text(how.startsWith('SIG'))}`;
     });
   }
 

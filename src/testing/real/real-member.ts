@@ -38,6 +38,7 @@ const POLL_MILLIS = 1;
 const MAX_START_MILLIS = 10 * MINUTE;
 /** etcd waits up to 7 s each for its clients and for the next leader, with its default timing. */
 const MAX_STOP_MILLIS = MINUTE;
+const LACKS_LEADER = ['NoLeader', 'LeaderChanged', 'Timeout'] as const;
 const MAX_CALL_MILLIS = MINUTE;
 /** etcd's own limit decides, which `--max-request-bytes` may have raised. */
 const MAX_SEND_BYTES = 2 ** 31 - 1;
@@ -85,7 +86,7 @@ export class RealMember implements Member {
   constructor(options: RealMemberOptions) {
     this.#options = options;
     this.#ports = options.listenUrls.map(
-      (url) => new ClientPort(url, (socket) => this.#accept(socket, isSecure(url))),
+      (url) => new ClientPort(url, (socket) => this.#accept(socket, url)),
     );
   }
 
@@ -222,11 +223,11 @@ export class RealMember implements Member {
   async stop(): Promise<void> {
     // etcd would wait for these connections to finish their calls.
     this.clients.closeSilent();
-    const process = this.#run?.process;
+    const run = this.#run;
     let isLate = false;
     const timer = nodeClock.setTimer(MAX_STOP_MILLIS, () => {
       isLate = true;
-      void process?.end('SIGKILL');
+      void run?.process.end('SIGKILL');
     });
     await this.#signal('SIGTERM').finally(() => timer.cancel());
     if (isLate)
@@ -313,7 +314,7 @@ export class RealMember implements Member {
 
   async #untilReady(run: Run): Promise<void> {
     const deadline = nodeClock.monotonicMillis() + MAX_START_MILLIS;
-    while (this.#living === run && !run.logged.servesClients) {
+    while (this.#living === run && !(run.logged.servesClients && (await this.#answers(run)))) {
       if (nodeClock.monotonicMillis() > deadline) {
         throw new ToolError(
           'failed',
@@ -321,11 +322,6 @@ export class RealMember implements Member {
         );
       }
       await sleep(POLL_MILLIS);
-    }
-    try {
-      if (this.#living === run) run.logged.requiresLogin = await requiresLogin(run.client);
-    } catch (error) {
-      if (this.#living === run) throw error;
     }
     if (run.isEnding) throw this.#stoppedEarly();
     if (!run.process.isRunning) {
@@ -336,6 +332,18 @@ export class RealMember implements Member {
       );
     }
     run.isReady = true;
+  }
+
+  /** Asks whether a login is required, which only a member that has a leader can answer. */
+  async #answers(run: Run): Promise<boolean> {
+    try {
+      run.logged.requiresLogin = await requiresLogin(run.client);
+      return true;
+    } catch (error) {
+      if (this.#living !== run || LACKS_LEADER.some((reason) => isEtcdError(error, reason)))
+        return false;
+      throw error;
+    }
   }
 
   #stoppedEarly(): ToolError {
@@ -353,14 +361,15 @@ export class RealMember implements Member {
     });
   }
 
-  #accept(socket: Socket, isTls: boolean): void {
+  #accept(socket: Socket, url: MemberUrl): void {
+    const isTls = isSecure(url);
     const { admitConnection, droppedReply } = this.#options;
     const pass = async (): Promise<void> => {
       // As with a port of etcd itself, a client of a member that starts waits for its answer.
-      while (this.#pendingStarts > 0 && !this.isServing && !socket.destroyed)
-        await sleep(POLL_MILLIS);
-      const isLocalFile = socket.remoteAddress === undefined;
-      const isAdmitted = isLocalFile || (await admitConnection?.(socket, 'client')) !== false;
+      await this.#actions.run(async () => {});
+      // The mode of a unix socket decides who may connect to it.
+      const isAdmitted =
+        url.scheme.startsWith('unix') || (await admitConnection?.(socket, 'client')) !== false;
       if (!isAdmitted || socket.destroyed) return void socket.destroy();
       this.clients.add(socket, () => {
         const observer = isTls ? undefined : detectWrites(droppedReply, () => socket.destroy());

@@ -13,8 +13,9 @@ const OTHER_FILE =
   /^\.|\.(part|partial|tmp|sha\d*(sum)?|md5(sum)?|sig|json|ya?ml|log|out|err|txt|sh|crt|key|pem)([.-]\d+)?(\.gz)?$/i;
 const SNAPSHOT_NAME = /snapshot|\.(db|snap)(\.|$)/i;
 const TAR_NAME = /\.(tar|tgz)(\.|$)/i;
-/** These belong to a member, or are changes that Gardener has stored after its snapshots. */
-const OF_OTHER_DIRECTORY = /^(member|Incr-\d+-\d+-\d+.*|.*\.wal)$/;
+/** These belong to a member, to Gardener's deltas, or to a store that has lost its full backups. */
+const OF_OTHER_DIRECTORY =
+  /^(member$|.*\.wal$|Incr-\d+-\d+-\d+|[\d-]{10}T[\d.-]{12}Z\.(?!db|snap))/;
 
 /** Whether a file may be a snapshot, as far as its name tells. */
 export function mayBeSnapshot(name: string): boolean {

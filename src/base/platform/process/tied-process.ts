@@ -13,7 +13,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface TiedProcess {
   readonly stderr: Readable;
-  /** Says how the program has ended, such as `exit status 1`, once all of `stderr` has been read. */
+  /** Says how the program has ended, as `exit status 1` or `SIGKILL`, once all of `stderr` has been read. */
   readonly ended: Promise<string>;
   /** Signals the program and all that it has started. Does nothing after its end. */
   signal(name: NodeJS.Signals): void;
