@@ -1,7 +1,15 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 
-const NAMES = ['kube-apiserver', 'kube-controller-manager', 'kubectl', 'kubeadm', 'helm'] as const;
+const NAMES = [
+  'kube-apiserver',
+  'kube-controller-manager',
+  'kube-scheduler',
+  'kubelet',
+  'kubectl',
+  'kubeadm',
+  'helm',
+] as const;
 
 const { ETCDKIT_KUBERNETES_BIN_DIR, ETCDKIT_REQUIRE_PROGRAMS } = process.env;
 

@@ -92,8 +92,8 @@ async function connectionAt(path: string): Promise<PodConnection> {
   throw failure;
 }
 
-function read(file: string): ReturnType<typeof readConfigFile> {
-  return readConfigFile(file).catch((error: unknown) => {
+function read(...request: Parameters<typeof readConfigFile>): ReturnType<typeof readConfigFile> {
+  return readConfigFile(...request).catch((error: unknown) => {
     if (!(error instanceof CommandFailure) || error.cause === undefined) throw error;
     const hint =
       'static pods are on the nodes of a control plane, and only root may read them; on k3s and RKE2, use --static-pod /var/lib/rancher/k3s or /var/lib/rancher/rke2';

@@ -78,8 +78,10 @@ export async function atRestConfigOf(
   try {
     const settings = await storageSettingsIn(THIS_NODE, staticPod || KUBEADM_MANIFESTS);
     // A file that this user or this container cannot read says nothing about its keys.
-    if (settings?.config !== undefined) await THIS_NODE.read(settings.config);
-    return settings && (await readAtRestConfig(THIS_NODE, settings));
+    const config = settings && (await readAtRestConfig(THIS_NODE, settings));
+    if (config?.refusal === undefined && settings?.config !== undefined)
+      await THIS_NODE.read(settings.config);
+    return config;
   } catch (error) {
     if (!(error instanceof CommandFailure)) throw error;
     omissions.addObstacle('at-rest-keys', `at-rest keys: ${error.message}`);

@@ -20,7 +20,7 @@ import { DatabaseCommand } from '../../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import type { Context } from '../../cli/connection/contexts-file.js';
 import { PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
-import { readEncryptionConfig } from '../../cli/decoding/encryption-file.js';
+import { readAtRestConfigFile } from '../../cli/decoding/encryption-file.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
@@ -179,11 +179,10 @@ async function atRestConfigs(
   path: string,
   context: Context,
 ): Promise<Pick<CheckOptions, 'atRestConfig' | 'fallbackConfig'>> {
-  const read = async (file: string) => ({ path: file, keys: await readEncryptionConfig(file) });
-  if (path !== '') return { atRestConfig: await read(path) };
+  if (path !== '') return { atRestConfig: await readAtRestConfigFile(path) };
   // The context's file may be on the nodes only.
   const stored = String(context['encryption-provider-config'] ?? '');
-  return isFile(stored) ? { fallbackConfig: () => read(stored) } : {};
+  return isFile(stored) ? { fallbackConfig: () => readAtRestConfigFile(stored) } : {};
 }
 
 /**

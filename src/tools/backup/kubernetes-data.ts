@@ -6,6 +6,7 @@ import { encryptionOf } from '../decoding/encrypted-value.js';
 import { directoryOf, possiblePrefixes } from '../decoding/object-key.js';
 import { openDatabase, withDatabase } from '../files/database/database.js';
 import { isEncrypted, type StoredValue } from '../nodes/at-rest-keys.js';
+import { BOOTSTRAP_KEY } from '../nodes/rancher-token.js';
 
 /* What the rows of a snapshot say about the Kubernetes cluster that has written them. */
 
@@ -18,6 +19,8 @@ const END_ROWS = 1000;
 const BINARY_OBJECT = /^k8s(\0|:enc:)/;
 const JSON_OBJECT = /^\{"(apiVersion|kind)":/;
 const OBJECT_HEAD_BYTES = 16;
+/** Spares all other keys the pattern. */
+const BOOTSTRAP_KEY_BYTES = '/bootstrap/0123456789ab'.length;
 /** The most combinations of an at-rest key and a resource that are sampled. */
 const MAX_SAMPLED_GROUPS = 10_000;
 
@@ -31,6 +34,16 @@ export async function hasKubernetesData(fs: Fs, path: string): Promise<boolean> 
 function isObject(row: Buffer): boolean {
   const head = valueBytesOf(row).toString('latin1', 0, OBJECT_HEAD_BYTES);
   return BINARY_OBJECT.test(head) || (JSON_OBJECT.test(head) && keyOf(row).includes('registry/'));
+}
+
+/** The row of a deletion has no value. */
+function isBootstrapData(row: Buffer): boolean {
+  const key = keyOf(row);
+  return (
+    key.length === BOOTSTRAP_KEY_BYTES &&
+    BOOTSTRAP_KEY.test(key.toString('latin1')) &&
+    valueBytesOf(row).length > 0
+  );
 }
 
 /** Whether the last thing that happened to a database is a bump of its revision: an empty row. */
@@ -58,7 +71,8 @@ export async function* rowsAtEnd(fs: Fs, path: string, end: 'first' | 'last'): A
 /**
  * Returns the oldest and the newest current object for each resource and at-rest key, or lack of
  * one. One value for each key would not do, because a key can be replaced under its old name.
- * Earlier revisions do not count, since their keys may be retired.
+ * Earlier revisions do not count, since their keys may be retired. The bootstrap data of k3s and RKE2
+ * is returned too.
  */
 export async function objectSamples(fs: Fs, path: string): Promise<StoredValue[]> {
   return withDatabase(fs, path, async (database) => {
@@ -70,7 +84,7 @@ export async function objectSamples(fs: Fs, path: string): Promise<StoredValue[]
       const parent = key.slice(0, key.lastIndexOf('/'));
       const resource = resources.get(parent) ?? resourceOf(key);
       resources.set(parent, resource);
-      const group = atRestKey + resource;
+      const group = BOOTSTRAP_KEY.test(key) ? key : atRestKey + resource;
       const [oldest = revision] = ends.get(group) ?? [];
       if (ends.has(group) || ends.size < MAX_SAMPLED_GROUPS) ends.set(group, [oldest, revision]);
     }
@@ -79,7 +93,8 @@ export async function objectSamples(fs: Fs, path: string): Promise<StoredValue[]
       const row = Buffer.from((await bucket.get(Buffer.from(revision, 'latin1'))) ?? []);
       const [key, value] = [Buffer.from(keyOf(row)), valueBytesOf(row)];
       const head = Buffer.from(value.subarray(0, OBJECT_HEAD_BYTES));
-      samples.push({ key, value: isEncrypted({ key, value }) ? value : head });
+      const isSealed = isEncrypted({ key, value }) || isBootstrapData(row);
+      samples.push({ key, value: isSealed ? value : head });
     }
     return samples;
   });
@@ -99,12 +114,12 @@ interface ObjectRow {
   readonly revision: string;
 }
 
-/** Returns the last row of each key whose value is an object, oldest first. */
+/** Returns the last row of each key whose value is an object or bootstrap data, oldest first. */
 async function currentObjects(bucket: DatabaseBucket): Promise<ReadonlyMap<string, ObjectRow>> {
   const current = new Map<string, ObjectRow>();
   for await (const rows of bucket.rows({ reuses: true })) {
     for (const [revision, row] of rows) {
-      const hasObject = isObject(row);
+      const hasObject = isObject(row) || isBootstrapData(row);
       if (!hasObject && current.size === 0) continue;
       const key = keyOf(row).toString('latin1');
       current.delete(key);

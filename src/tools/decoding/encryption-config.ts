@@ -48,17 +48,6 @@ export class EncryptionConfig extends ProviderKeys {
     return this.#rules.flatMap(({ resources }) => resources);
   }
 
-  /** Why an API server does not start with it, although its keys are valid. */
-  get refusal(): string | undefined {
-    const { resources } = this;
-    const isMasked = resources.some(({ group }, at) =>
-      resources
-        .slice(0, at)
-        .some((each) => each.plural === '*' && [group, '*'].includes(each.group)),
-    );
-    return isMasked ? 'a resource follows a wildcard that covers it' : undefined;
-  }
-
   get allProviders(): Providers {
     return { ...providersIn(this.#rules), hasIdentity: true };
   }

@@ -4,7 +4,7 @@
  * recording. `doctor --bundle` writes the facts as JSON, under the field names that they have here.
  */
 
-import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';
+import type { ChainFacts } from '../../protocol/tls/certificate-chain.js';
 import type { CertificateFault } from '../../protocol/tls/x509/verify-certificate.js';
 import type { DrilledReset } from '../backup/listing/backup-status.js';
 import type { DirectoryPlace } from '../replay/examination/directory-place.js';
@@ -147,7 +147,7 @@ export interface ServerFacts {
   readonly probes?: LatencyProbes | undefined;
   readonly clock: ClockOffset | undefined;
   /** The certificate of a TLS server. */
-  readonly certificate: CertificateFacts | undefined;
+  readonly certificate: ChainFacts | undefined;
   /** The busiest clients. Undefined if the server is on another machine. */
   readonly clients: readonly ClientTraffic[] | undefined;
   /** The largest clients in the server's own list of clients. etcd keeps no such list. */
@@ -209,7 +209,7 @@ export interface PortFacts {
   readonly process?: { readonly name: string; readonly id: number } | undefined;
   /** Whether the port speaks TLS; undefined if the probe did not show that. */
   readonly isTls?: boolean;
-  readonly certificate?: CertificateFacts;
+  readonly certificate?: ChainFacts;
   /**
    * Identifies the key of the certificate's issuer, which tells two authorities with the same name
    * apart. Empty if the certificate has no such id.
@@ -258,7 +258,7 @@ interface LimitsFacts {
 /** A URL at which members reach each other over TLS. */
 interface PeerFacts {
   readonly endpoint: string;
-  readonly certificate: CertificateFacts;
+  readonly certificate: ChainFacts;
 }
 
 /**
@@ -434,9 +434,9 @@ export interface Facts {
    */
   readonly ports?: readonly PortFacts[] | undefined;
   /** The certificate with which the doctor has connected. */
-  readonly clientCertificate?: CertificateFacts | undefined;
+  readonly clientCertificate?: ChainFacts | undefined;
   /** The certificates in the file of `--cacert`. */
-  readonly authorities?: readonly CertificateFacts[] | undefined;
+  readonly authorities?: readonly ChainFacts[] | undefined;
   /** The settings of the members for which the user has named them. */
   readonly settings?: readonly SettingsFacts[] | undefined;
   /** What the server log of each member says. Undefined if none was given. */
@@ -478,6 +478,8 @@ export interface Facts {
   readonly terminating?: readonly TerminatingNamespace[] | undefined;
   /** Why this node's API server cannot read objects. Undefined if none were tried. */
   readonly unreadableObjects?: readonly string[] | undefined;
+  /** Why that API server does not start with its EncryptionConfiguration. */
+  readonly refusedEncryptionConfig?: string | undefined;
   readonly directories: readonly DirectoryFacts[];
   /** What could not be examined, and why. */
   readonly omissions: readonly string[];

@@ -6,7 +6,7 @@
 
 import type { Account } from '../../base/platform/files/account-rights.js';
 import type { HostAddresses } from '../../base/platform/network/host-addresses.js';
-import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';
+import type { ChainFacts } from '../../protocol/tls/certificate-chain.js';
 import type { Mount } from '../pods/volumes.js';
 import type { Misreading, Place } from '../pods/written.js';
 
@@ -89,7 +89,7 @@ export interface NamedFile {
   readonly obstacle?: string | undefined;
   readonly reason?: string | undefined;
   /** The first certificate of a `cert-file`, or all certificates of a `trusted-ca-file`. */
-  readonly certificates?: readonly CertificateFacts[] | undefined;
+  readonly certificates?: readonly ChainFacts[] | undefined;
 }
 
 /** A mounted file or directory that a container's user cannot use, unless its id is mapped. */

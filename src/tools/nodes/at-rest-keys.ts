@@ -1,4 +1,5 @@
-import { errorMessage } from '../../base/errors.js';
+import { errorMessage, isError } from '../../base/errors.js';
+import type { PlainValue } from '../../base/plain-value.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
 import { decodeValue } from '../decoding/decode-value.js';
 import { encryptionOf, keyText } from '../decoding/encrypted-value.js';
@@ -8,6 +9,7 @@ import {
   type Providers,
   parseEncryptionConfig,
 } from '../decoding/encryption-config.js';
+import { textAt } from '../decoding/object-fields.js';
 import {
   DEFAULT_REGISTRY_PREFIX,
   parseObjectKey,
@@ -15,6 +17,7 @@ import {
 } from '../decoding/object-key.js';
 import { resourcesAt } from '../decoding/resources.js';
 import type { NodeFiles, StorageSettings } from '../pods/node-layout.js';
+import { type Refusal, refusalOf, syntaxRefusal } from './encryption-refusal.js';
 
 /*
  * An API server can encrypt values *at rest*, with the keys of its EncryptionConfiguration. A
@@ -35,6 +38,8 @@ export interface StoredValue {
 export interface AtRestConfig {
   readonly path: string;
   readonly keys: EncryptionConfig | string;
+  /** Why the API server would not start with it. */
+  readonly refusal?: Refusal | undefined;
   /** The API server's prefix, if it is known. */
   readonly prefix?: string | undefined;
 }
@@ -43,8 +48,10 @@ export interface AtRestConfig {
 export interface AtRestKeys {
   /** It has decrypted all its samples. */
   readonly proven: readonly string[];
-  /** Why the API server could not read a sample. */
+  /** Why the API server would not start, or could not read a sample. */
   readonly failures: readonly string[];
+  /** Why it may not start. */
+  readonly doubts: readonly string[];
   /** There is no configuration to try. */
   readonly unconfigured: readonly string[];
   /** A key management service has it. */
@@ -55,19 +62,36 @@ export interface AtRestKeys {
 
 export async function readAtRestConfig(
   node: NodeFiles,
-  { source, config, prefix }: StorageSettings,
+  { source, config: path, prefix, server }: StorageSettings,
 ): Promise<AtRestConfig> {
-  if (config === undefined)
+  if (path === undefined)
     return { path: source, prefix, keys: 'it has no --encryption-provider-config' };
-  const keys = await node
-    .read(config)
-    .then(parseEncryptionConfig)
-    .catch((error: unknown) =>
-      error instanceof EncryptionConfigError
-        ? `it is invalid: ${error.message}`
-        : errorMessage(error),
-    );
-  return { path: config, prefix, keys };
+  // A file that was only found by its text may be something else, such as a script that writes one.
+  const isNamed = source !== path;
+  let content: PlainValue;
+  try {
+    content = await node.read(path, 'typed');
+  } catch (error) {
+    const keys = errorMessage(error);
+    const isMalformed = isNamed && node.isFile(path) && isError(error) && error.cause === undefined;
+    const reason = keys.replace(`${path}: `, '');
+    return { path, prefix, keys, refusal: isMalformed ? syntaxRefusal(reason, server) : undefined };
+  }
+  const isConfig = isNamed || textAt(content, 'kind')?.startsWith('EncryptionConfig');
+  const refusal = isConfig ? refusalOf(content, server) : undefined;
+  try {
+    return { path, prefix, refusal, keys: parseEncryptionConfig(content) };
+  } catch (error) {
+    if (!(error instanceof EncryptionConfigError)) throw error;
+    return { path, prefix, refusal, keys: `it is invalid: ${error.message}` };
+  }
+}
+
+/** Says why the API server would not start with a configuration; undefined if it would. */
+export function refusalText({ path, refusal }: AtRestConfig): string | undefined {
+  if (refusal === undefined) return undefined;
+  const verb = refusal.isCertain ? 'does not start' : 'may not start';
+  return `the API server ${verb} with ${shownText(path)}: ${refusal.reason}`;
 }
 
 export function isEncrypted({ value }: StoredValue): boolean {
@@ -93,6 +117,16 @@ function tryConfig(
   config: AtRestConfig | undefined,
   describe: (sample: StoredValue) => string,
 ): AtRestKeys {
+  const refusal = config && refusalText(config);
+  if (refusal !== undefined && config?.refusal?.isCertain)
+    return {
+      proven: [],
+      failures: [refusal],
+      doubts: [],
+      unconfigured: [],
+      external: [],
+      foreign: [],
+    };
   const [local, external, foreign] = [new Set<string>(), new Set<string>(), new Set<string>()];
   const failures = new Map<string, string>();
   const prefix = config && (config.prefix ?? usualPrefixOf(samples));
@@ -116,6 +150,7 @@ function tryConfig(
   return {
     proven: config === undefined ? [] : [...local].filter((name) => !failures.has(name)),
     failures: [...failures.values()],
+    doubts: refusal === undefined ? [] : [refusal],
     unconfigured: config === undefined ? [...local] : [],
     external: [...external].filter((name) => !failures.has(name)),
     foreign: [...foreign],
@@ -133,7 +168,6 @@ function failureOf(
   prefix = possiblePrefixes(sample.key.toString())[0],
 ): string | undefined {
   if (typeof config === 'string') return isEncrypted(sample) ? config : undefined;
-  if (config.refusal !== undefined) return `the API server refuses it: ${config.refusal}`;
   const { directory = '' } = (prefix && parseObjectKey(sample.key.toString(), prefix)) || {};
   const resources = resourcesAt(directory);
   // The API server's own records, and resources of other releases, may have any providers.
@@ -158,9 +192,9 @@ function reasonWith(providers: Providers, { key, value }: StoredValue): string |
   return `the configuration lacks ${keyText(encryption)}`;
 }
 
-/** Says which encrypted values need something that was not at hand. */
-export function untriedKeyNotes({ unconfigured, external, foreign }: AtRestKeys): string[] {
-  const notes: string[] = [];
+/** Says what could not be judged, such as encrypted values that need something that was not at hand. */
+export function untriedKeyNotes({ doubts, unconfigured, external, foreign }: AtRestKeys): string[] {
+  const notes = [...doubts];
   const start =
     'the backup alone cannot restore the values, such as Secrets, that are encrypted at rest with';
   if (unconfigured.length > 0)

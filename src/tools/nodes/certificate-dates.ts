@@ -1,8 +1,15 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { posix } from 'node:path';
+import { groupedBy } from '../../base/maps.js';
 import { isoText } from '../../base/period.js';
 import type { FileTree } from '../../base/platform/files/file-tree.js';
 import { shellWord } from '../../base/shell-word.js';
+import {
+  type ChainFacts,
+  chainFacts,
+  chainsOf,
+  dependsOn,
+} from '../../protocol/tls/certificate-chain.js';
 import { notAfterMillis } from '../../protocol/tls/certificate-facts.js';
 import { isLeftOutFile } from './needs/left-out.js';
 import { isPlaceholder } from './needs/need.js';
@@ -12,16 +19,19 @@ import type { NodeNeeds } from './needs/node-needs.js';
 
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const EMBEDDED = /\bclient-certificate-data"?: *["']?([A-Za-z0-9+/=]+)/g;
+const EMBEDDED_AUTHORITY = /\bcertificate-authority-data"?: *["']?([A-Za-z0-9+/=]+)/g;
 /** What `kubeadm certs renew all` renews, relative to /etc/kubernetes. */
 const KUBEADM_FILE =
   /^(pki\/(apiserver(-etcd-client|-kubelet-client)?|front-proxy-client|etcd\/(server|peer|healthcheck-client))\.crt|(admin|super-admin|controller-manager|scheduler)\.conf)$/;
 /** Only the key of such a certificate is used, or only some logins need it. */
-const NOT_FOR_START = /^(service-account|oidc)-/;
+const NOT_FOR_START = /^(service-account-|oidc-|auth-token$)/;
 const KEY_END = 'PRIVATE KEY-----';
 const AUTHORITY_DAYS = 3650;
 
 export interface ExpiredCertificate {
   readonly path: string;
+  /** Its subject, if it is an authority in a file that has more. */
+  readonly authority?: string | undefined;
   readonly notAfter: string;
   /** Whether an essential program needs it. */
   readonly isFatal: boolean;
@@ -36,38 +46,88 @@ export interface CertificateDates {
   readonly validUntil: string | undefined;
 }
 
+/** A certificate that must be valid, and the file that has it. */
+interface UsedCertificate {
+  readonly path: string;
+  readonly facts: ChainFacts;
+  readonly isFatal: boolean;
+  /** Set if the file stands for this certificate, so that renewing the file renews it. */
+  readonly own?: X509Certificate;
+}
+
 /** Only files that a setting names count. Directories also have certificates that were replaced. */
 export function certificateDates(
   tree: FileTree,
   node: NodeNeeds,
   nowMillis: number,
 ): CertificateDates {
-  const named = node.needs.filter((need) => !isPlaceholder(need) && !isLeftOutFile(need.path));
-  const used = [...new Set(named.map(({ path }) => path))]
-    .flatMap((path) => {
-      const certificate = decisiveCertificate(certificatesAt(tree, path));
-      return certificate ? { path, certificate, millis: notAfterMillis(certificate) } : [];
-    })
-    .sort((a, b) => Number(b.certificate.ca) - Number(a.certificate.ca));
-  const valid = used.map(({ millis }) => millis).filter((millis) => millis >= nowMillis);
+  const used = usedCertificates(tree, node, nowMillis).sort(
+    (a, b) => Number(b.facts.isAuthority) - Number(a.facts.isAuthority),
+  );
+  const endOf = ({ facts }: UsedCertificate): number => Date.parse(facts.notAfter);
+  const valid = used.map(endOf).filter((millis) => millis >= nowMillis);
+  const expired = groupedBy(
+    used.filter((each) => endOf(each) < nowMillis),
+    ({ path, facts }) => `${path}\0${facts.fingerprint}`,
+  );
   return {
-    expired: used
-      .filter(({ millis }) => millis < nowMillis)
-      .map(({ path, certificate, millis }) => ({
+    expired: [...expired.values()].map((uses) => {
+      const [{ path, facts, own }] = uses;
+      return {
         path,
-        notAfter: isoText(millis),
-        isFatal: named.some(
-          (need) =>
-            need.path === path && need.lack === 'fatal' && !NOT_FOR_START.test(need.setting ?? ''),
-        ),
-        renewal: kubeadmRenewal(tree, node, path) ?? opensslRenewal(tree, path, certificate),
-      })),
+        authority: own ? undefined : facts.subject,
+        notAfter: isoText(endOf(uses[0])),
+        isFatal: uses.some(({ isFatal }) => isFatal),
+        renewal: own && (kubeadmRenewal(tree, node, path) ?? opensslRenewal(tree, path, own)),
+      };
+    }),
     validUntil: valid.length === 0 ? undefined : isoText(Math.min(...valid)),
   };
 }
 
-export function expiryText({ path, notAfter }: ExpiredCertificate): string {
-  return `${path} expired on ${notAfter.slice(0, 10)}`;
+/** Returns the certificate of each named file, and then the authorities in the chains of those. */
+function usedCertificates(tree: FileTree, node: NodeNeeds, nowMillis: number): UsedCertificate[] {
+  const named = node.needs.filter((need) => !isPlaceholder(need) && !isLeftOutFile(need.path));
+  const files = [...groupedBy(named, ({ path }) => path)].map(([path, needs]) => {
+    const all = certificatesAt(tree, path);
+    const own = decisiveCertificate(all);
+    const trusted = own?.ca
+      ? all
+      : certificatesIn(embeddedIn(textAt(tree, path), EMBEDDED_AUTHORITY));
+    return {
+      path,
+      isFatal: needs.some(
+        ({ lack, setting }) => lack === 'fatal' && !NOT_FOR_START.test(setting ?? ''),
+      ),
+      own,
+      sent: own?.ca ? [] : all.filter(({ ca }) => ca),
+      trusted: trusted.map((each) => chainFacts(each, nowMillis)),
+    };
+  });
+  const owned = files.flatMap(({ path, isFatal, own, sent }) =>
+    own ? { path, isFatal, own, facts: chainFacts(own, nowMillis, sent) } : [],
+  );
+  const trustFiles = files.map(({ trusted }) => trusted);
+  const authorities = owned
+    .filter(({ own }) => !own.ca)
+    .flatMap((leaf) =>
+      chainsOf(leaf.facts, trustFiles).flatMap((chain) => {
+        const anchor = chain.authorities.at(-1);
+        const verifier = files.find(({ trusted }) => anchor && trusted.includes(anchor)) ?? leaf;
+        return chain.authorities.map((facts) => ({
+          path: (facts === anchor ? verifier : leaf).path,
+          facts,
+          isFatal:
+            leaf.isFatal && (facts !== anchor || verifier.isFatal) && dependsOn(chain, facts),
+        }));
+      }),
+    );
+  return [...owned, ...authorities];
+}
+
+export function expiryText({ path, authority, notAfter }: ExpiredCertificate): string {
+  const which = authority === undefined ? '' : ` has the authority ${authority}, which`;
+  return `${path}${which} expired on ${notAfter.slice(0, 10)}`;
 }
 
 /** Returns the commands that renew these certificates, and a comment for each that has none. */
@@ -81,8 +141,17 @@ export function renewalCommands(expired: readonly ExpiredCertificate[]): string[
 /** Returns those of a PEM file, or the client certificates in a kubeconfig. */
 function certificatesAt(tree: FileTree, path: string): X509Certificate[] {
   const text = textAt(tree, path);
-  const embedded = [...text.matchAll(EMBEDDED)].map(([, data = '']) => Buffer.from(data, 'base64'));
-  return ((embedded.length > 0 ? embedded.join('') : text).match(PEM) ?? []).flatMap((pem) => {
+  return certificatesIn(embeddedIn(text, EMBEDDED) || text);
+}
+
+function embeddedIn(kubeconfig: string, field: RegExp): string {
+  return [...kubeconfig.matchAll(field)]
+    .map(([, data = '']) => Buffer.from(data, 'base64'))
+    .join('');
+}
+
+function certificatesIn(text: string): X509Certificate[] {
+  return (text.match(PEM) ?? []).flatMap((pem) => {
     try {
       return new X509Certificate(pem);
     } catch {
@@ -92,7 +161,7 @@ function certificatesAt(tree: FileTree, path: string): X509Certificate[] {
   });
 }
 
-/** A chain ends with its first certificate, and a list of authorities with its last. */
+/** A file stands for its own certificate. A list of authorities is of use until its last expires. */
 function decisiveCertificate(all: readonly X509Certificate[]): X509Certificate | undefined {
   const leaves = all.filter(({ ca }) => !ca);
   const candidates = all[0]?.ca ? all : leaves;

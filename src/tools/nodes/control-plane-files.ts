@@ -53,7 +53,9 @@ export async function addControlPlane(
 
   const search = new Search(reader, layout, included);
   await search.addUnits(await search.addNeeds(() => false));
-  await search.addNeeds(({ isEssential, extent }) => isEssential && extent !== 'volume');
+  await search.addNeeds(
+    ({ isEssential, extent, isPresumed }) => isEssential && extent !== 'volume' && !isPresumed,
+  );
   await addIncluded();
   const node = await search.addNeeds(() => true);
   for (const fault of node.faults) reader.problems.add(fault);
@@ -72,7 +74,10 @@ export async function addControlPlane(
     // OpenShift takes the name from a variable.
     member: member?.includes('$') ? undefined : member,
     pods: pods.length,
-    warnings: search.warnings,
+    warnings: [
+      ...search.warnings,
+      ...node.secondEtcds.flatMap(({ note, hasLastingData }) => (hasLastingData ? note : [])),
+    ],
   };
 }
 
@@ -131,12 +136,14 @@ class Search {
   }
 
   async #add(need: Need): Promise<void> {
-    const { path, neededBy, isEssential, lack, extent } = need;
-    const key = [path, extent, isEssential, lack === 'fatal'].join('\0');
+    const { path, neededBy, isEssential, lack, extent, isPresumed } = need;
+    const key = [path, extent, isEssential, lack === 'fatal', isPresumed].join('\0');
     if (isPlaceholder(need) || this.#tried.has(key)) return;
     this.#tried.add(key);
     if (extent === 'file' && (!isFile(path) || (await isProgram(path)))) return;
-    if (isEssential && extent === 'all') {
+    // What is too large for a configuration may be data, and must not fail every backup.
+    const isWhole = isPresumed ? await fitsVolumeLimits(path) : extent === 'all';
+    if (isEssential && isWhole) {
       return this.#reader.add(path, lack === 'fatal' ? 'required' : 'if-present', {
         skips: isLeftOut,
       });
@@ -148,11 +155,16 @@ class Search {
       problems,
     });
     const [problem] = problems;
-    if (problem === undefined || lack === 'harmless' || this.#included.includes(path)) return;
+    const isWanted = lack !== 'harmless' || isPresumed;
+    if (problem === undefined || !isWanted || this.#included.includes(path)) return;
     this.warnings.push(
       `not all files of ${neededBy} are stored: ${problem}. If it needs them, add --include ${shellWord(path)}`,
     );
   }
+}
+
+async function fitsVolumeLimits(path: string): Promise<boolean> {
+  return ((await nodeFs.stat(path))?.size ?? 0) <= VOLUME_LIMITS.maxBytes;
 }
 
 async function isLeftOut(path: string): Promise<boolean> {

@@ -2,7 +2,7 @@ import { basename, dirname } from 'node:path';
 import type { PlainValue } from '../../base/plain-value.js';
 import type { FileTree, TreeEntry } from '../../base/platform/files/file-tree.js';
 import { ToolError } from '../../base/tool-error.js';
-import { parseConfig } from './config-text.js';
+import { parseConfig, type Scalars } from './config-text.js';
 import type { NodeFiles } from './node-layout.js';
 
 /* Finds the way in a copy of a node's files, such as the one that a backup includes. */
@@ -20,7 +20,7 @@ export function copiedNode(tree: FileTree): NodeFiles {
   return {
     isFile: (path) => tree.find(path)?.kind === 'file',
     isDirectory: (path) => tree.find(path)?.kind === 'directory',
-    read: async (path) => configIn(tree, path),
+    read: async (path, scalars) => configIn(tree, path, scalars),
   };
 }
 
@@ -28,9 +28,10 @@ export function copiedNode(tree: FileTree): NodeFiles {
  * Returns the content of a YAML file.
  * @throws ToolError
  */
-export function configIn(tree: FileTree, path: string): PlainValue {
+export function configIn(tree: FileTree, path: string, scalars: Scalars = 'text'): PlainValue {
   const entry = tree.find(path);
   if (entry?.kind !== 'file') throw new ToolError('failed', `${path} is not included`);
+  if (scalars === 'typed') return parseConfig(path, entry.content, scalars);
   const config = parsed.get(entry) ?? parseConfig(path, entry.content);
   parsed.set(entry, config);
   return config;

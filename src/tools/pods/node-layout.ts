@@ -1,6 +1,7 @@
 import { basename, dirname, join, posix } from 'node:path';
 import type { PlainValue } from '../../base/plain-value.js';
 import { DEFAULT_REGISTRY_PREFIX } from '../decoding/object-key.js';
+import type { Scalars } from './config-text.js';
 import { type ProgramSettings, settingsOf } from './static-pod.js';
 
 /*
@@ -32,8 +33,8 @@ const MANIFESTS = ['etcd.yaml', 'etcd-pod.yaml', ...API_SERVERS, ...RANCHER_CONF
 export interface NodeFiles {
   isFile(path: string): boolean;
   isDirectory(path: string): boolean;
-  /** Reads a YAML file. */
-  readonly read: (path: string) => Promise<PlainValue>;
+  /** Reads a YAML file. Its error has a `cause` if the system refuses. */
+  readonly read: (path: string, scalars?: Scalars) => Promise<PlainValue>;
 }
 
 /**
@@ -54,6 +55,13 @@ export function distributionOf(manifest: string): 'kubeadm' | 'openshift' | 'ran
   return /^(etcd|kube-apiserver)-pod\.yaml$/.test(basename(manifest)) ? 'openshift' : 'kubeadm';
 }
 
+/** What is known of an API server. It decides which configurations it accepts. */
+export interface ApiServer {
+  /** The 34 of Kubernetes 1.34, from the tag of its image. */
+  readonly minor?: number | undefined;
+  readonly flags?: ReadonlyMap<string, string> | undefined;
+}
+
 /** How an API server stores its objects. */
 export interface StorageSettings {
   /** The file that has the API server's flags. */
@@ -62,15 +70,18 @@ export interface StorageSettings {
   readonly config: string | undefined;
   /** The start of its keys in etcd, with a slash at both ends. Undefined if it is not known. */
   readonly prefix: string | undefined;
+  readonly server?: ApiServer;
 }
 
 export function storageSettingsOf(
   source: string,
-  { values, file }: ProgramSettings,
+  { values, file, image = '' }: ProgramSettings,
 ): StorageSettings {
   const prefix = values.get('etcd-prefix') ?? DEFAULT_REGISTRY_PREFIX;
+  const minor = /:v?1\.(\d+)\.\d[^/]*$/.exec(image)?.[1];
   return {
     source,
+    server: { minor: minor === undefined ? undefined : Number(minor), flags: values },
     config: file('encryption-provider-config') || undefined,
     prefix: prefix.includes('$') ? undefined : posix.join('/', prefix, '/'),
   };

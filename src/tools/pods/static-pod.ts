@@ -27,6 +27,8 @@ export interface ProgramSettings {
   readonly values: ReadonlyMap<string, string>;
   /** Returns the path on the machine of the file that a setting names, or ''. */
   file(name: string): string;
+  /** That of its container. */
+  readonly image?: string | undefined;
 }
 
 const ANY_ADDRESS = /^(https?:\/\/)(0\.0\.0\.0|\[::\])(?=:)/;
@@ -47,11 +49,18 @@ export async function settingsOf(
   const containers = containersOf(document);
   if (containers.length === 0) return [await programSettings(configured(document), [], read)];
   const programs: ProgramSettings[] = [];
-  for (const { variables, command, args, mounts } of containers) {
-    const values = new Map(listedSettings(variables, [...command, ...args]));
-    programs.push(await programSettings(values, mounts, read));
+  for (const { variables, command, args, mounts, image } of containers) {
+    const values = valuesOf(listedSettings(variables, [...command, ...args]));
+    programs.push({ ...(await programSettings(values, mounts, read)), image: image.text });
   }
   return programs;
+}
+
+/** Of a flag that is repeated the last value counts, but feature gates add up. */
+export function valuesOf(settings: readonly (readonly [string, string])[]): Map<string, string> {
+  const gates = settings.flatMap(([name, value]) => (name === 'feature-gates' ? value : []));
+  const values = new Map(settings);
+  return gates.length > 1 ? values.set('feature-gates', gates.join()) : values;
 }
 
 /** Adds the settings of any configuration file to the flags and variables in `values`. */

@@ -83,11 +83,17 @@ describe.skipIf(IS_WINDOWS)('a drill of Kubernetes', () => {
     expect(await verify('--drill --quiet')).toEqual({ exitCode: 0, stdout: '', stderr: '' });
     await backUpNode();
     expect((await verify('--drill')).stdout).toContain('lacks the KMS plugin vault');
-    put(node.config, encryptionConfig('key1').replace('{"aescbc"', '{"kms":{"name":"vault"}},$&'));
+    put(
+      node.config,
+      encryptionConfig('key1').replace(
+        '{"aescbc"',
+        '{"kms":{"apiVersion":"v2","name":"vault","endpoint":"unix:///run/kms/plugin"}},$&',
+      ),
+    );
     await backUpNode();
     expect(await verify('--drill')).toMatchObject({
       exitCode: 0,
-      stderr: expect.stringMatching(/^Note: .*KMS plugin vault.*\n$/),
+      stderr: expect.stringMatching(/^Note: .*serves the socket.*\nNote: .*KMS plugin vault.*\n$/),
     });
     node.setKeys('key0');
     expect((await verify(`--drill --encryption-provider-config=${node.config}`)).exitCode).toBe(1);

@@ -45,7 +45,11 @@ export function encryptionConfig(...keys: string[]): string {
     secret: secretOf(key).toString('base64'),
   }));
   const resources = [{ resources: ['secrets'], providers: [{ aescbc: { keys: listed } }] }];
-  return JSON.stringify({ kind: 'EncryptionConfiguration', resources });
+  return JSON.stringify({
+    apiVersion: 'apiserver.config.k8s.io/v1',
+    kind: 'EncryptionConfiguration',
+    resources,
+  });
 }
 
 function encryptedSecret(key: string): Buffer {

@@ -4,7 +4,7 @@ import type { CertificateFacts } from '../../../src/protocol/tls/certificate-fac
 import type { Facts } from '../../../src/tools/doctor/facts.js';
 import { positionsConflict } from '../../../src/tools/doctor/key-comparison.js';
 import { reportJson, reportText } from '../../../src/tools/doctor/report.js';
-import { knownAuthorities } from '../../../src/tools/doctor/rules/certificates.js';
+import { chainAuthorities } from '../../../src/tools/doctor/rules/certificates.js';
 import { conclude } from '../../../src/tools/doctor/rules/conclude.js';
 import { SEED } from '../../support/scale.js';
 import { cluster, member, type ServerOptions, server, silentServer } from './facts.js';
@@ -176,7 +176,7 @@ describe('certificates', () => {
     fingerprint: `${daysLeft}`,
     subject: 'CN=a',
     issuer: 'CN=b',
-    notAfter: '2030-01-01',
+    notAfter: new Date(Date.UTC(2030, 0, daysLeft)).toISOString(),
     notBefore: '2020-01-01',
     alternativeNames: [],
     key: 'P-256',
@@ -215,6 +215,7 @@ describe('certificates', () => {
     const files = [{ setting: 'trusted-ca-file', certificates: authority(3) }];
     const settings = [{ settings: [], files }];
     const facts = { ...withTls(300, 200), authorities: authority(3650), settings };
-    expect(knownAuthorities(facts as unknown as Facts)).toEqual(authority(3));
+    const found = chainAuthorities(facts as unknown as Facts);
+    expect(found.map(({ authority }) => authority)).toContainEqual(authority(3)[0]);
   });
 });

@@ -126,7 +126,15 @@ export async function* checkNodes(
     else if (check?.state === 'damaged')
       options.onLimitation?.(`${node} would not start from ${name}: ${check.problem}`);
   }
-  if (!isKubernetes || included.length < nodes.length) return;
+  if (!isKubernetes) {
+    // An API server may refuse its configuration before it has stored anything.
+    for (const { atRest, archive } of included) {
+      for (const doubt of atRest.doubts) options.onLimitation?.(doubt);
+      yield* resultOf(atRest, name, archive.node);
+    }
+    return;
+  }
+  if (included.length < nodes.length) return;
 
   const hasConfig = included.some(({ atRest }) => atRest.unconfigured.length === 0);
   const needsFallback = !hasConfig && samples.some(isEncrypted);
@@ -154,7 +162,11 @@ function startOf(
   if (node === undefined)
     return isComplete ? undefined : { ...subject, state: 'damaged', problem: UNREAD_FILES };
   const readiness = readinessOf(tree, node, nodeClock.wallMillis());
-  const failures = [...readiness.failures, ...(isComplete ? [] : [UNREAD_FILES])];
+  const failures = [
+    ...readiness.failures,
+    ...files.tokenFaults,
+    ...(isComplete ? [] : [UNREAD_FILES]),
+  ];
   const fileCount = tree.files.length;
   const start = {
     ...readiness,

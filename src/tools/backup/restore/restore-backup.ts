@@ -157,7 +157,8 @@ async function restoreNode(finished: FinishedRestore, root?: string): Promise<Re
   const isOnMachine = (path: string): boolean => isInPlace && isPresent(path);
   const readiness = tree && node && readinessOf(tree, node, nodeClock.wallMillis(), isOnMachine);
   const { expired = [], unchecked = [] } = readiness ?? {};
-  for (const each of expired) onWarning(shownText(`the certificate in ${expiryText(each)}`));
+  for (const each of expired)
+    onWarning(shownText(`${each.authority ? '' : 'the certificate in '}${expiryText(each)}`));
   for (const note of files ? unchecked : []) onWarning(shownText(note));
 
   const steps = pod && podSteps(pod, finished, lack !== undefined, expired);
@@ -182,6 +183,10 @@ function shortfallOf(
       text: `the node does not start with the restored files: ${lacks.join('; ')}`,
       hint,
     };
+  }
+  if (files !== undefined && files.tokenFaults.length > 0) {
+    const text = [...files.tokenFaults.map(shownText), ...atRest.failures].join('\n');
+    return { kind: 'not-written', text, hint: 'another server may have the right token' };
   }
   if (atRest.failures.length > 0) {
     const hint =

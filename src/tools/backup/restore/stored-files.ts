@@ -9,6 +9,7 @@ import {
 } from '../../nodes/at-rest-keys.js';
 import { layoutIn } from '../../nodes/needs/layout.js';
 import { type NodeNeeds, needsOf, programNamed } from '../../nodes/needs/node-needs.js';
+import { tokenFaults } from '../../nodes/rancher-token.js';
 import { copiedNode, isEncryptionConfig, isInManifestDirectory } from '../../pods/copied-node.js';
 import { type NodeFiles, type StorageSettings, storageSettingsOf } from '../../pods/node-layout.js';
 import type { BackupStore } from '../../stores/store.js';
@@ -42,6 +43,8 @@ export interface FilesOfNode {
   /** What they need. Undefined if they are not those of a control plane. */
   readonly node: NodeNeeds | undefined;
   readonly atRest: AtRestKeys;
+  /** Why k3s or RKE2 does not accept the state with these files. */
+  readonly tokenFaults: readonly string[];
   readonly warnings: readonly string[];
 }
 
@@ -93,7 +96,7 @@ export class StoredFiles {
 
   /**
    * Returns the last files that a node has stored up to the state. They are read only at intervals,
-   * so a new at-rest key may be in the next archive, which is then taken instead.
+   * so a new at-rest key or token may be in the next archive, which is then taken instead.
    * @param samples objects of the state
    * @param purpose a restore also falls back to the previous archive, and to other backups. A drill
    *   does not, because that would hide a fault
@@ -112,12 +115,12 @@ export class StoredFiles {
     const others = purpose === 'restore' ? [next, previous] : [hidesFault ? undefined : next];
 
     const first = await this.#read(current, history, samples).catch(asProblem);
-    const problem = first instanceof Error ? first.message : lackOf(first.atRest);
+    const problem = first instanceof Error ? first.message : lackOf(first);
     for (const other of problem === undefined ? [] : others) {
       const files = other && (await this.#read(other, history, samples).catch(asProblem));
       if (files === undefined || files instanceof Error || files.atRest.failures.length > 0)
         continue;
-      if (!(first instanceof Error) && lackOf(files.atRest) !== undefined) continue;
+      if (!(first instanceof Error) && lackOf(files) !== undefined) continue;
       const warning = `the files of ${isoText(files.archive.millis)} are used, because those of ${isoText(current.millis)} do not fit: ${problem}`;
       return { ...files, warnings: [warning, ...files.warnings] };
     }
@@ -194,7 +197,8 @@ export class StoredFiles {
     const layout = layoutIn(tree);
     const node = layout && (await needsOf(tree, layout, archive.node));
     const atRest = await tryKeysOn(copiedNode(tree), storageSettingsAmong(tree, node), samples);
-    return { archive, tree, isComplete, warnings, node, atRest };
+    const faults = node ? tokenFaults(tree, node, samples) : [];
+    return { archive, tree, isComplete, warnings, node, atRest, tokenFaults: faults };
   }
 }
 
@@ -226,6 +230,9 @@ export async function tryKeysOn(
   return tryAtRestKeys(samples, configs);
 }
 
-function lackOf({ failures, unconfigured }: AtRestKeys): string | undefined {
-  return failures[0] ?? (unconfigured[0] && `they lack ${unconfigured[0]}`);
+function lackOf({
+  atRest: { failures, unconfigured },
+  tokenFaults,
+}: FilesOfNode): string | undefined {
+  return failures[0] ?? tokenFaults[0] ?? (unconfigured[0] && `they lack ${unconfigured[0]}`);
 }

@@ -55,8 +55,8 @@ export const DATA_VERDICTS = {
   'at-rest-key-wrong': {
     severity: 'critical',
     summary:
-      'The EncryptionConfiguration of the API server of `--kubeadm` or `--static-pod` does not read a sample of the stored objects',
-    remedy: 'restores the earlier keys',
+      'The EncryptionConfiguration of the API server of `--kubeadm` or `--static-pod` is invalid, or does not read a sample of the stored objects',
+    remedy: 'corrects the file, or restores the earlier keys',
   },
   repairing: {
     severity: 'critical',

@@ -11,11 +11,11 @@ import { errorText } from '../../../client/errors.js';
 import { currentTls } from '../../../client/transport/current-tls.js';
 import { isUnanswered } from '../../../client/unanswered.js';
 import { RpcError } from '../../../protocol/proto/errors.js';
-import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
+import { chainFacts } from '../../../protocol/tls/certificate-chain.js';
 import { parseCertificates } from '../../../protocol/tls/key-pair.js';
 import { pemBlocks } from '../../../protocol/tls/x509/pem.js';
 import { servesV2Keys } from '../../files/snapshots/v2-keys.js';
-import type { AtRestConfig } from '../../nodes/at-rest-keys.js';
+import { type AtRestConfig, refusalText } from '../../nodes/at-rest-keys.js';
 import { ClusterSource } from '../../sources/cluster-source.js';
 import type { CheckName } from '../check-names.js';
 import type { DirectoryFacts, Facts, PortFacts, ServerFacts } from '../facts.js';
@@ -85,6 +85,7 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
   const facts: Facts = {
     ...(hasV2Keys && { hasV2Keys }),
     ...(options.skipped?.length && { skipped: options.skipped }),
+    ...refusedConfig(options.atRest, omissions),
     ...(unreadable && { unreadableObjects: unreadable }),
     ...(terminating?.length && { terminating }),
     atMillis: nodeClock.wallMillis(),
@@ -173,7 +174,7 @@ function withoutFailedGuesses(
 function clientCertificateOf({ tls }: ClusterAccess): Facts['clientCertificate'] {
   const { cert } = currentTls(tls ?? {});
   const [own] = cert === undefined ? [] : parseCertificates(Buffer.from(cert));
-  return own && certificateFacts(own, nodeClock.wallMillis());
+  return own && chainFacts(own, nodeClock.wallMillis());
 }
 
 /** The client accepts a file with a damaged certificate, as long as it does not need that one. */
@@ -182,7 +183,7 @@ function authoritiesOf({ tls }: ClusterAccess, omissions: Omissions): Facts['aut
   if (ca === undefined) return undefined;
   return pemBlocks(Buffer.from(ca)).flatMap(({ bytes }, at) => {
     try {
-      return parseCertificates(bytes).map((each) => certificateFacts(each, nodeClock.wallMillis()));
+      return parseCertificates(bytes).map((each) => chainFacts(each, nodeClock.wallMillis()));
     } catch (error) {
       omissions.addError(`certificate ${at + 1} of --cacert`, error);
       return [];
@@ -210,12 +211,24 @@ async function readNamespaces(
   }
 }
 
+/** The API server's configuration is judged even if etcd does not answer. */
+function refusedConfig(
+  atRest: AtRestConfig | undefined,
+  omissions: Omissions,
+): Pick<Facts, 'refusedEncryptionConfig'> {
+  const text = atRest && refusalText(atRest);
+  if (text === undefined) return {};
+  if (atRest?.refusal?.isCertain) return { refusedEncryptionConfig: text };
+  omissions.addObstacle('at-rest-keys', `at-rest keys: ${text}`);
+  return {};
+}
+
 async function tryAtRestKeys(
   client: Client,
   { atRest, access: { callOptions } }: ExamineOptions,
   omissions: Omissions,
 ): Promise<Facts['unreadableObjects']> {
-  if (atRest === undefined) return undefined;
+  if (atRest === undefined || atRest.refusal?.isCertain) return undefined;
   try {
     const source = new ClusterSource({ client, name: '', callOptions, serializable: true });
     return await unreadableObjects(source, atRest);

@@ -28,7 +28,7 @@ import { REPAIR_NOTICES } from '../../../protocol/net/repair-notice.js';
 import { etcdError } from '../../../protocol/proto/errors.js';
 import type { StatusResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { DATABASE_MISMATCH, parseAlarm } from '../../../protocol/proto/status-errors.js';
-import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
+import { chainFacts } from '../../../protocol/tls/certificate-chain.js';
 import type {
   ClockOffset,
   MemberFacts,
@@ -233,8 +233,9 @@ export class ExaminedServer {
     const speaksTls = tls !== undefined && !this.endpoint.startsWith('http://');
     if (!speaksTls && !this.endpoint.startsWith('https://')) return;
     try {
-      const [own] = (await serverCertificates(this.endpoint, tls ?? {}, connectMillis)).chain;
-      if (own !== undefined) this.#certificate = certificateFacts(own, nodeClock.wallMillis());
+      const [own, ...sent] = (await serverCertificates(this.endpoint, tls ?? {}, connectMillis))
+        .chain;
+      if (own !== undefined) this.#certificate = chainFacts(own, nodeClock.wallMillis(), sent);
     } catch (error) {
       this.certificateProblem = errorMessage(error);
     }

@@ -14,7 +14,7 @@ import { isTlsAlert } from '../../../client/failed-connection.js';
 import { type Probe, type ProbeResponse, probePort } from '../../../client/probe-port.js';
 import { type Environment, withProxies } from '../../../client/proxy.js';
 import { decodeMember, formatId } from '../../../member/membership/member.js';
-import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
+import { chainFacts } from '../../../protocol/tls/certificate-chain.js';
 import { parseCertificate } from '../../../protocol/tls/x509/certificate.js';
 import { CertificatePool } from '../../../protocol/tls/x509/certificate-pool.js';
 import { parseTrustedCertificates } from '../../../protocol/tls/x509/trusted-certificates.js';
@@ -216,7 +216,7 @@ function certificateOf(
   identity: PeerIdentity | undefined,
 ): Partial<PortFacts> {
   const own = chain[0] as X509Certificate;
-  const certificate = certificateFacts(own, nodeClock.wallMillis());
+  const certificate = chainFacts(own, nodeClock.wallMillis(), chain.slice(1));
   try {
     const leaf = parseCertificate(own.raw);
     const others = chain.slice(1).map(({ raw }) => parseCertificate(raw));

@@ -1,8 +1,22 @@
-/** The doctor's rule for an API server whose EncryptionConfiguration does not fit the stored objects. */
+/** The doctor's rule for an API server whose EncryptionConfiguration is invalid, or does not fit the stored objects. */
 
 import type { Rule } from '../verdict.js';
 
-export const wrongAtRestKeys: Rule = ({ unreadableObjects = [] }) => {
+export const wrongAtRestKeys: Rule = ({ unreadableObjects = [], refusedEncryptionConfig }) => {
+  if (refusedEncryptionConfig !== undefined) {
+    return [
+      {
+        id: 'at-rest-key-wrong',
+        title: 'The API server of this node refuses its EncryptionConfiguration at its next start',
+        evidence: [refusedEncryptionConfig],
+        next: [
+          {
+            text: 'Correct the file before the API server restarts, and keep all its keys. Another control-plane node may have the right file',
+          },
+        ],
+      },
+    ];
+  }
   if (unreadableObjects.length === 0) return [];
   return [
     {

@@ -5,7 +5,9 @@
 
 import { counted } from '../../../base/counted.js';
 import { listText } from '../../../base/list-text.js';
+import { groupedBy } from '../../../base/maps.js';
 import { shellWord } from '../../../base/shell-word.js';
+import { type ChainFacts, chainsOf, dependsOn } from '../../../protocol/tls/certificate-chain.js';
 import type { CertificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import { signingCommand } from '../../nodes/certificate-dates.js';
 import { commandLine } from '../advice.js';
@@ -34,8 +36,15 @@ export const expiredCertificates: Rule = (facts) => {
   const used = usedCertificates(facts).filter(hasExpired);
   const { clientCertificate: own } = facts;
   const isOwnNamed = used.some(({ certificate }) => certificate.fingerprint === own?.fingerprint);
+  const ofFiles = expiredAuthorities(facts);
+  // A file in which all have expired is reported already.
+  const inChains = chainAuthorities(facts).filter(
+    ({ authority, isNeeded, isSent }) =>
+      authority.daysLeft < 0 && isNeeded && (isSent || ofFiles.length === 0),
+  );
   return [
-    ...expiredAuthorities(facts),
+    ...ofFiles,
+    ...inChains.map((each) => authorityVerdict('certificate-expired', 'has expired', each)),
     ...used.flatMap(expired),
     ...(own && own.daysLeft < 0 && !isOwnNamed && answering(facts).length === 0
       ? [expiredLogin(own)]
@@ -102,40 +111,65 @@ export const expiringCertificates: Rule = (facts) => {
         const title = `The certificate of ${listText(used.endpoints)} ${inDays(used.certificate)}`;
         return verdict('certificate-expires', title, used);
       }),
-    ...knownAuthorities(facts)
-      .filter(expiresSoon)
-      .map((authority) => ({
-        id: 'certificate-expires' as const,
-        title: `The authority of the members' certificates ${inDays(authority)}`,
-        evidence: certificateTexts(authority),
-        next: authorityRenewal('CA_CERT'),
-      })),
+    ...chainAuthorities(facts)
+      .filter(({ authority }) => expiresSoon(authority))
+      .map((each) => authorityVerdict('certificate-expires', inDays(each.authority), each)),
   ];
 };
 
+interface ChainAuthority {
+  readonly authority: ChainFacts;
+  /** Whether a member sends it with its certificate. Otherwise, a file of trusted ones has it. */
+  readonly isSent: boolean;
+  /** False if the clients may trust an authority below it. */
+  readonly isNeeded: boolean;
+}
+
 /**
- * Returns the issuers of the members' certificates that `--cacert` or the settings have. During a
- * renewal a file has two with one name, and the later one counts. Of the files, the earliest does.
+ * Returns the authorities in the chains of the members' certificates, as each file of trusted ones
+ * completes them: that of `--cacert`, and those of the settings.
  */
-export function knownAuthorities(facts: Facts): CertificateFacts[] {
+export function chainAuthorities(facts: Facts): ChainAuthority[] {
   const ofSettings = (facts.settings ?? [])
     .flatMap(({ files = [] }) => files.filter(({ setting }) => setting.endsWith('ca-file')))
     .map(({ certificates = [] }) => certificates);
-  const byExpiry = (all: readonly CertificateFacts[]) =>
-    all.toSorted((a, b) => a.daysLeft - b.daysLeft);
-  const issuers = usedCertificates(facts).flatMap(({ certificate: { issuer, subject } }) =>
-    issuer === subject ? [] : issuer,
-  );
-  return [...new Set(issuers)].flatMap((issuer) => {
-    const inForce = [facts.authorities ?? [], ...ofSettings].flatMap(
-      (file) => byExpiry(file).findLast(({ subject }) => subject === issuer) ?? [],
+  const found = usedCertificates(facts).flatMap(({ certificate }) => {
+    const chains = chainsOf(certificate, [facts.authorities ?? [], ...ofSettings]);
+    return chains.flatMap((chain) =>
+      chain.authorities.map((authority) => ({
+        authority,
+        isSent: certificate.sent?.includes(authority) ?? false,
+        isNeeded: dependsOn(chain, authority),
+      })),
     );
-    return byExpiry(inForce).slice(0, 1);
   });
+  const copies = groupedBy(found, ({ authority }) => authority.fingerprint);
+  return [...copies.values()].map((each) => each.find(({ isNeeded }) => isNeeded) ?? each[0]);
+}
+
+function authorityVerdict(
+  id: VerdictId,
+  state: string,
+  { authority, isSent }: ChainAuthority,
+): Verdict {
+  const evidence = certificateTexts(authority);
+  const isRoot = authority.subject === authority.issuer;
+  const title = `${isRoot ? 'The' : 'An intermediate'} authority of the members' certificates ${state}`;
+  if (isRoot) return { id, title, evidence, next: authorityRenewal('CA_CERT') };
+  const place = isSent
+    ? 'in the files of --cert-file and --peer-cert-file. The members need no restart'
+    : 'on all members and clients, and restart the members';
+  const next = [
+    {
+      text: 'Have its issuer renew it with its old key, which keeps the certificates that it has issued valid',
+    },
+    { text: `Put the renewed one in its place ${place}` },
+  ];
+  return { id, title, evidence, next };
 }
 
 interface UsedCertificate {
-  readonly certificate: CertificateFacts;
+  readonly certificate: ChainFacts;
   readonly endpoints: readonly string[];
   /** Whether the certificate is used only for peer connections. */
   readonly isForPeers: boolean;

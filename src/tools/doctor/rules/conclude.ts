@@ -20,7 +20,7 @@ import { tracksOf } from '../slowness/evidence/tracks.js';
 import { incidentsOf } from '../slowness/incidents.js';
 import { shareAddress } from '../urls.js';
 import type { Check, Conclusion, OpenCheck, Verdict } from '../verdict.js';
-import { knownAuthorities } from './certificates.js';
+import { chainAuthorities } from './certificates.js';
 import { largeReads } from './clients.js';
 import { diagnose } from './diagnose.js';
 import { FULL_SHARE, spaces } from './space.js';
@@ -293,8 +293,9 @@ function certificates(facts: Facts): Outcome {
   // Only a member that has a leader shows that the others accept its certificate.
   const isolated = votersWithout(facts, ({ status }) => status?.leaderId);
   if (isolated !== '') return notChecked(`${isolated} is not seen to serve with its own`);
-  const ofAuthorities = knownAuthorities(facts).map(({ daysLeft }) => daysLeft);
+  const ofAuthorities = chainAuthorities(facts).map(({ authority }) => authority.daysLeft);
   const least = Math.min(...days, ...ofAuthorities);
-  if (least < 0) return notChecked('a copy of their authority has expired');
+  if (least < 0)
+    return notChecked('an authority in their chain has expired, which clients may not need');
   return ok(`valid for another ${counted(least, 'day')}`);
 }

@@ -30,7 +30,7 @@ const SYSTEM = [...KERNEL, ...TEMPORARY, ...PROGRAMS, ...TRUST_STORE];
 const SHARED = ['/home', '/root', '/tmp', '/mnt'];
 
 const MACHINE_FILE =
-  /^\/etc\/(hosts|hostname|machine-id|localtime|timezone|os-release|passwd|shadow|group|nsswitch\.conf|environment)$|\/resolv\.conf$/;
+  /^\/etc\/(hosts|hostname|machine-id|localtime|timezone|os-release|passwd|shadow|group|(nsswitch|resolv)\.conf|environment)$|^(\/var)?\/run\/.*resolv\.conf$/;
 const TRUST_BUNDLE =
   /^\/(etc\/(ssl|pki|ca-certificates)|var\/lib\/ca-certificates)\/(.*\/)?(ca-certificates\.crt|(tls-)?ca-bundle(\.trust)?\.(crt|pem))$|^\/etc\/(ssl|pki\/tls)\/cert\.pem$/;
 const OUTPUT_NAME = /\.(log(\.\d+)?(\.gz)?|sock|socket|pid|lock|db|wal|snap)$/;
@@ -50,6 +50,14 @@ export function isOfSystem(path: string): boolean {
     SYSTEM.some((directory) => isWithin(path, directory)) ||
     [...SYSTEM, ...SHARED, ...CONTAINER_DATA].some((directory) => isWithin(directory, path)) ||
     [MACHINE_FILE, TRUST_BUNDLE, PROGRAM_DIRECTORY].some((pattern) => pattern.test(path))
+  );
+}
+
+/** Whether a file belongs to the system's programs, or is gone after a reboot. */
+export function isInstalledOrTemporary(path: string): boolean {
+  return (
+    [...PROGRAMS, ...TEMPORARY].some((directory) => isWithin(path, directory)) ||
+    PROGRAM_DIRECTORY.test(path)
   );
 }
 

@@ -29,6 +29,8 @@ export interface Need {
   readonly extent: 'all' | 'volume' | 'file' | 'empty-file' | 'empty-directory';
   /** The flag, variable or field that names it, if one does. */
   readonly setting?: string | undefined;
+  /** Whether that setting is unknown. Its value then counts as needed if it is an existing file. */
+  readonly isPresumed?: boolean;
 }
 
 export type Setting = readonly [name: string, value: string];
@@ -53,6 +55,7 @@ export interface Program {
   readonly user?: string | undefined;
   /** Its variables, then its flags. An argument that is no flag has the name ''. */
   readonly settings: readonly Setting[];
+  readonly image?: string | undefined;
   /** Undefined for a program that sees the files of the host. */
   readonly volumes: readonly Volume[] | undefined;
   readonly workingDirectory?: string | undefined;

@@ -1,18 +1,21 @@
 import { posix } from 'node:path';
 import type { FileTree } from '../../../base/platform/files/file-tree.js';
+import type { Secret } from '../../../base/secret.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { copiedNode } from '../../pods/copied-node.js';
-import { programSettings } from '../../pods/static-pod.js';
+import { programSettings, valuesOf } from '../../pods/static-pod.js';
 import {
   conventionalNeeds,
   etcdWithoutUnit,
   kubeadmKubelet,
   rancherServer,
+  rancherTokens,
 } from './distributions.js';
 import type { Layout } from './layout.js';
 import type { ConfiguredProgram, Need, Program, Volume } from './need.js';
 import { staticPodsIn } from './pod-programs.js';
 import { ProgramNeeds } from './program-needs.js';
+import { type SecondEtcd, secondEtcdsIn } from './second-etcd.js';
 import { BACKUP_PROGRAM, servicesIn } from './services.js';
 
 /*
@@ -29,6 +32,9 @@ export interface NodeNeeds {
   readonly faults: readonly string[];
   /** Why the programs may need more than `needs`. */
   readonly gaps: readonly string[];
+  readonly secondEtcds: readonly SecondEtcd[];
+  /** Those that the flags, variables and configuration of k3s or RKE2 give to the server. */
+  readonly configuredTokens: readonly Secret[];
 }
 
 /** @param host the node's host name */
@@ -62,9 +68,17 @@ export async function needsOf(tree: FileTree, layout: Layout, host: string): Pro
       (socket) =>
         `no static pod serves the socket ${socket} of kube-apiserver; the files of its program need --include`,
     );
+  const secondEtcds = found.flatMap(({ program, reads }) =>
+    program.isEssential ? secondEtcdsIn(reads.settings) : [],
+  );
+  const server = found.find(
+    ({ program }) => layout.kind === 'rancher' && program.name === layout.product,
+  );
 
   return {
     layout,
+    secondEtcds,
+    configuredTokens: server ? rancherTokens(tree, server.program, layout.root) : [],
     programs: await Promise.all(found.map(({ program }) => configured(tree, program))),
     needs: [...conventionalNeeds(layout), ...found.flatMap(({ reads }) => reads.needs)],
     faults: pods.flatMap(({ faults }) => faults),
@@ -72,6 +86,7 @@ export async function needsOf(tree: FileTree, layout: Layout, host: string): Pro
       ...pods.flatMap(({ doubts }) => doubts),
       ...found.flatMap(({ reads }) => reads.gaps),
       ...unserved,
+      ...secondEtcds.map(({ note }) => note),
     ],
   };
 }
@@ -134,6 +149,6 @@ async function configured(tree: FileTree, program: Program): Promise<ConfiguredP
         hasAllSettings = false;
         return null;
       });
-  const settings = await programSettings(new Map(program.settings), program.volumes ?? [], read);
+  const settings = await programSettings(valuesOf(program.settings), program.volumes ?? [], read);
   return { ...program, ...settings, hasAllSettings };
 }

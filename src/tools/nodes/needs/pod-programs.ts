@@ -73,6 +73,7 @@ function programsOf(pod: PlainValue, podName: string, source: string, isReal: bo
       isEssential: role !== undefined || (at >= containers.length && podRole !== undefined),
       source,
       settings: listedSettings(container.variables, [...container.command, ...container.args]),
+      image: container.image.text,
       volumes: container.mounts,
       workingDirectory: container.workingDirectory,
       ownNeeds: [],

@@ -6,15 +6,29 @@ import { MAX_CONFIG_BYTES } from '../../pods/config-text.js';
 import { configIn } from '../../pods/copied-node.js';
 import { isWithin, pathOnMachine, volumeAt } from '../../pods/volumes.js';
 import { type Layout, pathOnNode } from './layout.js';
-import { isDataOrLog, isLeftOutFile, isOfSystem, isTemporary } from './left-out.js';
+import {
+  isDataOrLog,
+  isInstalledOrTemporary,
+  isLeftOutFile,
+  isOfSystem,
+  isTemporary,
+} from './left-out.js';
 import {
   type NamedPath,
   pathsIn,
   settingsInConfig,
   settingsInForce,
   settingsInText,
+  withPassedFlags,
 } from './named-files.js';
-import { lackFor, type Need, type Program, type Setting, type Volume } from './need.js';
+import {
+  CONTROL_PLANE,
+  lackFor,
+  type Need,
+  type Program,
+  type Setting,
+  type Volume,
+} from './need.js';
 
 const YAML_NAME = /\.(ya?ml|json)$/;
 const UNEXPANDED = /\$[({\w]|%[a-zA-Z]/;
@@ -25,6 +39,10 @@ const PLACEHOLDERS: Readonly<Record<string, Need['extent']>> = {
   File: 'empty-file',
   Directory: 'empty-directory',
 };
+/** `known-settings.ts` has all that these programs write, so nothing else is taken for an output. */
+const KNOWN_PROGRAMS = [...CONTROL_PLANE, 'kubelet'];
+/** The directories of which a program reads each file as a configuration, whatever their names are. */
+const DROP_IN_SETTINGS = ['config-dir', 'image-credential-provider-config'];
 const DEVICE_TYPES = ['Socket', 'CharDevice', 'BlockDevice'];
 
 /** What one program reads: the files that its settings name, those that these name, and its volumes. */
@@ -36,6 +54,8 @@ export class ProgramNeeds {
   readonly sockets: string[] = [];
   /** The directories whose static pods it runs. */
   readonly podDirectories: string[] = [];
+  /** Its flags and variables, and the fields of all that it reads. */
+  readonly settings: Setting[] = [];
   readonly #tree: FileTree;
   readonly #layout: Layout;
   readonly #program: Program;
@@ -56,7 +76,7 @@ export class ProgramNeeds {
       else if (!isLeftOutFile(onNode) && !isTemporary(onNode)) this.#add(path, lack, extent);
       if (/\.(yaml|json|yaml\.d)$/.test(path)) this.#follow(path, path);
     }
-    this.#addSettings(this.#withoutUnusedKubeconfig(settingsInForce(program.settings)), true);
+    this.#addSettings(this.#withoutUnusedKubeconfig(settingsInForce(program.settings)));
     for (const volume of this.#volumes) this.#addVolume(volume);
   }
 
@@ -69,22 +89,20 @@ export class ProgramNeeds {
     return settings.filter(([name]) => !bootstraps || name !== 'kubeconfig');
   }
 
-  /** @param areArguments whether they are from the command line or the environment */
-  #addSettings(settings: readonly Setting[], areArguments: boolean): void {
+  #addSettings(settings: readonly Setting[]): void {
+    for (const setting of withPassedFlags(settings)) this.settings.push(setting);
     // RKE2 runs the control plane in pods, to which such a setting adds a volume.
     for (const [name, value] of settings) {
       const [hostPath = '', mountPath = hostPath, mode] = value.split(':');
       if (name.endsWith('-extra-mount') && hostPath.startsWith('/'))
         this.#volumes.push({ hostPath, mountPath, isReadOnly: mode === 'ro' });
     }
-    for (const named of pathsIn(settings.filter(([name]) => !name.endsWith('-extra-mount')))) {
-      // Any other text in a configuration may just begin with a slash, and may be a secret.
-      if (named.use !== 'other' || areArguments) this.#addNamed(named);
-    }
+    for (const named of pathsIn(settings.filter(([name]) => !name.endsWith('-extra-mount'))))
+      this.#addNamed(named);
   }
 
   #addNamed({ path: written, use, setting }: NamedPath): void {
-    const { isEssential, workingDirectory, volumes } = this.#program;
+    const { name, isEssential, workingDirectory, volumes } = this.#program;
     const base = written.startsWith('/') ? '/' : workingDirectory;
     if (base === undefined || UNEXPANDED.test(written)) {
       if (use === 'input' && isEssential) this.#addGap(written);
@@ -95,8 +113,13 @@ export class ProgramNeeds {
     const path = isMounted ? pathOnMachine(this.#volumes, seen) : seen;
     if (path === undefined) return;
     if (use === 'socket') this.sockets.push(path);
-    if (use === 'socket' || use === 'output') {
+    if (use === 'socket' || use === 'output' || use === 'likely-output') {
       this.#outputs.push(path);
+      if (use !== 'likely-output' || !KNOWN_PROGRAMS.includes(name)) return;
+    }
+    if (use === 'program') {
+      if (isEssential && !this.#tree.has(path))
+        this.gaps.push(`${name} runs what is at ${path}, but a backup leaves out programs`);
       return;
     }
     const onNode = pathOnNode(this.#layout, path);
@@ -110,30 +133,44 @@ export class ProgramNeeds {
       else this.#add(path, 'harmless', 'file');
     } else if (use === 'optional-input') {
       this.#add(path, 'harmless', 'file');
-    } else if (!mayBeInImage && !isOfSystem(onNode)) {
-      this.#add(path, 'harmless', use === 'directory' ? 'volume' : 'file');
+    } else if (use === 'directory') {
+      if (!mayBeInImage && !isOfSystem(onNode)) this.#add(path, 'harmless', 'volume');
+    } else {
+      const isFile = this.#tree.find(path)?.kind === 'file';
+      // Without such a file, the value may be any text, even a secret, and must not be shown.
+      const lack = isFile ? 'notable' : 'harmless';
+      if ((isEssential || !mayBeInImage) && !isInstalledOrTemporary(onNode))
+        this.needs.push({
+          path,
+          neededBy: name,
+          isEssential,
+          lack,
+          extent: 'file',
+          setting,
+          isPresumed: true,
+        });
     }
     if (/(manifest|static-pod)-path$/.test(setting)) this.podDirectories.push(path);
-    else if (use !== 'directory') this.#follow(path, seen);
+    else if (use !== 'directory') this.#follow(path, seen, DROP_IN_SETTINGS.includes(setting));
   }
 
   /**
    * Adds what a configuration names, or each one in a directory.
    * @param seen where the program sees it
    */
-  #follow(path: string, seen: string): void {
+  #follow(path: string, seen: string, hasDropIns = false): void {
     const entry = this.#tree.find(path);
     if (entry === undefined || this.#followed.has(entry)) return;
     this.#followed.add(entry);
     if (entry.kind === 'directory') {
-      const names = path.endsWith('.d') ? this.#tree.namesIn(path) : [];
+      const names = hasDropIns || path.endsWith('.d') ? this.#tree.namesIn(path) : [];
       for (const name of names.filter((each) => /\.(ya?ml|conf)$/.test(each)))
         this.#follow(posix.join(path, name), posix.join(seen, name));
       return;
     }
     const { content } = entry;
     if (content.includes('-----BEGIN ') && /\.(crt|key|pem|pub)$/.test(path)) return;
-    this.#addSettings(this.#settingsIn(path, seen, content), false);
+    this.#addSettings(this.#settingsIn(path, seen, content));
   }
 
   #settingsIn(path: string, seen: string, content: Buffer): Setting[] {

@@ -18,7 +18,7 @@ import { hostAddresses } from '../../../../base/platform/network/host-addresses.
 import { nodeClock } from '../../../../base/platform/time/node-clock.js';
 import type { Secret } from '../../../../base/secret.js';
 import { OWN_DATABASE } from '../../../../member/database-choice/choose-database.js';
-import { certificateFacts } from '../../../../protocol/tls/certificate-facts.js';
+import { chainFacts } from '../../../../protocol/tls/certificate-chain.js';
 import { loadKeyPair, parseCertificates } from '../../../../protocol/tls/key-pair.js';
 import { snapDirectoryOf } from '../../../../storage/offline/log-directory.js';
 import { volumeAt } from '../../../pods/volumes.js';
@@ -318,9 +318,11 @@ async function contentOf(fs: Fs, setting: string, path: string): Promise<Partial
   try {
     const bytes = (await readSmallFile(fs, path)) ?? Buffer.alloc(0);
     if (/(key|crl)-file$/.test(setting)) return {};
-    const found = parseCertificates(bytes).slice(0, setting.endsWith('ca-file') ? undefined : 1);
-    if (found.length === 0) return { fault: 'invalid', reason: 'it contains no certificate' };
-    return { certificates: found.map((each) => certificateFacts(each, nodeClock.wallMillis())) };
+    const [first, ...others] = parseCertificates(bytes);
+    if (first === undefined) return { fault: 'invalid', reason: 'it contains no certificate' };
+    const now = nodeClock.wallMillis();
+    if (!setting.endsWith('ca-file')) return { certificates: [chainFacts(first, now, others)] };
+    return { certificates: [first, ...others].map((each) => chainFacts(each, now)) };
   } catch (error) {
     if (isErrno(error, 'EACCES', 'EPERM')) throw error;
     return { fault: 'invalid', reason: errorMessage(error) };
