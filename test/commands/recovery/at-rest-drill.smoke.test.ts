@@ -93,7 +93,7 @@ describe.skipIf(IS_WINDOWS)('a drill of Kubernetes', () => {
     await backUpNode();
     expect(await verify('--drill')).toMatchObject({
       exitCode: 0,
-      stderr: expect.stringMatching(/^Note: .*serves the socket.*\nNote: .*KMS plugin vault.*\n$/),
+      stderr: expect.stringMatching(/^Note: .*KMS plugin vault.*\nNote: .*serves the socket.*\n$/),
     });
     node.setKeys('key0');
     expect((await verify(`--drill --encryption-provider-config=${node.config}`)).exitCode).toBe(1);
