@@ -41,7 +41,7 @@ const STEPS: readonly Step[] = [
       `--passphrase-file=${passphraseFile}`,
     ],
     etcd: ({ endpoint, backups, passphraseFile }) =>
-      `"$0" --endpoints=${endpoint} snapshot save ${backups}/db >&2 && gzip <${backups}/db | ${OPENSSL}${passphraseFile} >${backups}/db.gz.enc && rm ${backups}/db`,
+      `"$0" --endpoints=${endpoint} snapshot save ${backups}/db >&2 && zstd -q -T0 <${backups}/db | ${OPENSSL}${passphraseFile} >${backups}/db.zst.enc && rm ${backups}/db`,
   },
   {
     title: 'restore of that backup',
@@ -50,7 +50,7 @@ const STEPS: readonly Step[] = [
       `--passphrase-file=${passphraseFile}`,
     ],
     etcd: ({ backups, passphraseFile, scratch }) =>
-      `${OPENSSL}${passphraseFile} -d <${backups}/db.gz.enc | gunzip >${backups}/db && "$1" snapshot restore ${backups}/db --data-dir=${scratch} >&2 && rm ${backups}/db`,
+      `${OPENSSL}${passphraseFile} -d <${backups}/db.zst.enc | zstd -qd >${backups}/db && "$1" snapshot restore ${backups}/db --data-dir=${scratch} >&2 && rm ${backups}/db`,
   },
   {
     title: 'check of that backup',
@@ -63,7 +63,7 @@ const STEPS: readonly Step[] = [
 
 /**
  * Measures the time and memory of encrypted backups, and compares them with the equivalent pipeline
- * of etcdctl, gzip and openssl for etcd. Each side backs up its own server.
+ * of etcdctl, zstd and openssl for etcd. Each side backs up its own server.
  */
 export class BackupBench {
   readonly #parts: BenchParts;

@@ -60,11 +60,11 @@ const BBOLT: readonly Row[] = [
 ];
 
 const BACKUPS: readonly Row[] = [
-  row('backup run --to out/b', { peer: `${SAVE} && gzip out/s` }),
-  row('backup run --to out/b --compression zstd', { peer: `${SAVE} && zstd -q out/s` }),
+  row('backup run --to out/b', { peer: `${SAVE} && zstd -q out/s` }),
+  row('backup run --to out/b --compression gzip', { peer: `${SAVE} && gzip out/s` }),
   row('backup follow --to out/b --interval 1s -w json', {
     // With the full backup alone, it has to catch up on the second half.
-    before: 'mkdir out/b && cp store/*.db.gz store/*.json out/b',
+    before: 'mkdir out/b && cp store/*.db.zst store/*.json out/b',
     until: '"revision":$LAST',
   }),
   row('backup list store'),

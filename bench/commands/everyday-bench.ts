@@ -34,13 +34,13 @@ const UNPACK_AND_RESTORE =
 const JOBS: readonly Job[] = [
   {
     title: 'backup run, zstd',
-    ours: 'etcdkit backup run --compression zstd --to out',
+    ours: 'etcdkit backup run --to out',
     etcd: SAVE_AND_PACK,
     targets: [1, 0.7],
   },
   {
     title: 'backup run, gzip (etcd: zstd)',
-    ours: 'etcdkit backup run --to out',
+    ours: 'etcdkit backup run --compression gzip --to out',
     etcd: SAVE_AND_PACK,
   },
   {
@@ -88,7 +88,7 @@ const JOBS: readonly Job[] = [
 ];
 
 const PREPARATION =
-  'etcdctl snapshot save s.db && zstd -q -T0 s.db && etcdkit backup run --compression zstd --to zstd && etcdkit backup run --to gzip';
+  'etcdctl snapshot save s.db && zstd -q -T0 s.db && etcdkit backup run --to zstd && etcdkit backup run --compression gzip --to gzip';
 
 /**
  * Measures the jobs of a backup script beside etcd's tools and `zstd`. Both sides work on the same

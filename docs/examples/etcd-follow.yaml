@@ -26,7 +26,6 @@ spec:
             - backup
             - follow
             - --to=$(BACKUP_TO)
-            - --compression=zstd
             - --recipient=$(BACKUP_RECIPIENT)
             - --keep-within=14d
             - --keep=1M:12

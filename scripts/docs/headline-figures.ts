@@ -11,12 +11,8 @@ interface Headline {
 
 /** The everyday jobs at 200 MB and the server, including those where etcdkit is slower. */
 const HEADLINES: readonly Headline[] = [
-  { title: 'make a checked backup, with zstd', from: 'everyday', row: /^\| backup run, zstd \|/m },
-  {
-    title: 'the same with gzip, the default (etcd: zstd)',
-    from: 'everyday',
-    row: /^\| backup run, gzip \(etcd: zstd\) \|/m,
-  },
+  { title: 'make a checked backup', from: 'everyday', row: /^\| backup run, zstd \|/m },
+  { title: 'restore that backup', from: 'everyday', row: /^\| backup restore, zstd \|/m },
   { title: 'restore a snapshot', from: 'everyday', row: /^\| snapshot restore \|/m },
   { title: 'show the status of a snapshot', from: 'everyday', row: /^\| snapshot status \|/m },
   { title: 'print all keys as JSON', from: 'everyday', row: /^\| get --prefix -w json \|/m },

@@ -128,8 +128,8 @@ it('restores nothing from a damaged backup', async () => {
   ] as const) {
     const content = await readFile(join(backups, name));
     const damaged = Buffer.from(content);
-    // In a gzip file, this byte identifies the operating system that created the file.
-    damaged[9] = (damaged[9] ?? 0) ^ 1;
+    // In a zstd file, this bit is unused.
+    damaged[4] = (damaged[4] ?? 0) ^ 0x10;
     await writeFile(join(backups, name), damaged);
     const { stderr, exitCode } = await runCommand(BackupRestore, [backups, `--data-dir=${target}`]);
     expect(stderr).toMatch(/^Error: the backup 2\S+Z is damaged: /);

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
+import { zstdDecompressSync } from 'node:zlib';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
@@ -48,19 +48,19 @@ describe('backup run', () => {
     expect({ stderr, exitCode }).toEqual({ stderr: '', exitCode: 0 });
     const [file = '', manifestFile = '', ...others] = await readdir(directory);
     expect(others).toEqual([]);
-    expect(stdout).toMatch(/^Backup saved at .*\.db\.gz \(revision 51, 20 keys, .* kB\)\n$/);
+    expect(stdout).toMatch(/^Backup saved at .*\.db\.zst \(revision 51, 20 keys, .* kB\)\n$/);
     expect(stdout).toContain(join(directory, file));
 
     const stored = await readFile(join(directory, file));
     const manifest = JSON.parse(await readFile(join(directory, manifestFile), 'utf8'));
-    const snapshot = gunzipSync(stored);
+    const snapshot = zstdDecompressSync(stored);
     const path = join(directory, 'snapshot.db');
     await writeFile(path, snapshot);
     const status = await client.maintenance.status();
     const { hash } = await client.maintenance.hashKv(51);
     expect((await fileHashKv(nodeFs, path, 0)).hash).toBe(hash);
     expect(manifest).toMatchObject({
-      name: file.replace('.db.gz', ''),
+      name: file.replace('.db.zst', ''),
       clusterId: status.header?.clusterId.toString(16),
       memberId: status.header?.memberId.toString(16),
       serverVersion: status.version,
@@ -86,20 +86,20 @@ describe('backup run', () => {
     await backUp(directory, recipient);
     expect((await backUp(directory, recipient)).exitCode).toBe(0);
     const { stderr, exitCode } = await backUp(directory);
-    expect(stderr).toMatch(/the store is encrypted: .*\.db\.gz\.age\n/);
+    expect(stderr).toMatch(/the store is encrypted: .*\.db\.zst\.age\n/);
     expect(exitCode).toBe(128);
   });
 
   it.each(['json', 'jsonl'])('prints the manifest with -w %s', async (format) => {
     const { stdout } = await backUp(await tempDir(), `-w=${format}`);
-    expect(JSON.parse(stdout)).toMatchObject({ revision: 51, file: { encodings: ['gzip'] } });
+    expect(JSON.parse(stdout)).toMatchObject({ revision: 51, file: { encodings: ['zstd'] } });
   });
 
   it('writes the compressed snapshot to standard output', async () => {
     const argv = [`--endpoints=${etcd.endpoint}`, 'backup', 'run', '--to=-'];
     const { stdout, stderr, exitCode } = await runBinary('etcdkit', argv);
     expect({ stderr, exitCode }).toEqual({ stderr: '', exitCode: 0 });
-    const snapshot = gunzipSync(stdout);
+    const snapshot = zstdDecompressSync(stdout);
     const hash = createHash('sha256').update(snapshot.subarray(0, -32)).digest();
     expect(hash.equals(snapshot.subarray(-32))).toBe(true);
   });

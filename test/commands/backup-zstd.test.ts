@@ -19,6 +19,7 @@ const hasPrograms =
   process.env.CI === 'true' ||
   ['age', 'zstd'].every((name) => !spawnSync(name, ['--version']).error);
 const ZSTD = '--compression=zstd';
+const GZIP = '--compression=gzip';
 
 let cluster: BackedUp;
 
@@ -42,21 +43,10 @@ describe('a backup with zstd', () => {
       const cwd = await tempDir();
       const identity = await generateIdentity();
       await writeFile(join(cwd, 'key'), identity);
-      await cluster.backUp(
-        join(cwd, 'b'),
-        ZSTD,
-        `--recipient=${await identityToRecipient(identity)}`,
-      );
+      await cluster.backUp(join(cwd, 'b'), `--recipient=${await identityToRecipient(identity)}`);
       expect(await endings(join(cwd, 'b'))).toEqual(['.db.zst.age', '.json']);
       const script = `age -d -i key b/*.age | zstd -d >stored.db; "$@" --to - | zstd -d >piped.db`;
-      const run = [
-        process.execPath,
-        binaryPath('etcdkit'),
-        'backup',
-        'run',
-        cluster.endpoints,
-        ZSTD,
-      ];
+      const run = [process.execPath, binaryPath('etcdkit'), 'backup', 'run', cluster.endpoints];
       await promisify(execFile)('/bin/sh', ['-ec', script, 'sh', ...run], { cwd });
       expect(await hashOf(join(cwd, 'stored.db'))).toBe(await clusterHash());
       expect(await hashOf(join(cwd, 'piped.db'))).toBe(await clusterHash());
@@ -67,7 +57,7 @@ describe('a backup with zstd', () => {
 
   it('lives beside backups with gzip, shares a file only with its own kind, and is pruned like them', async () => {
     const backups = await tempDir();
-    for (const flags of [[], [ZSTD], [ZSTD], []]) await cluster.backUp(backups, ...flags);
+    for (const flags of [[GZIP], [], [ZSTD], [GZIP]]) await cluster.backUp(backups, ...flags);
     const files = (await endings(backups)).filter((ending) => ending !== '.json');
     expect(files).toEqual(['.db.gz', '.db.zst', '.db.zst', '.db.gz']);
     for (const name of await readdir(backups)) {

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { gzipSync, zstdDecompressSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import BackupFollow from '../../src/commands/backup/follow.js';
@@ -120,7 +120,7 @@ describe.skipIf(!hasRealEtcd)('the changes of a real etcd', () => {
 });
 
 describe.skipIf(!hasRealEtcd)('a backup of etcdkit', () => {
-  it('can be unpacked with gunzip and restored with the tools of etcd', async () => {
+  it('can be unpacked with zstd and restored with the tools of etcd', async () => {
     const root = await tempDir();
     const source = await startEtcd();
     onTestFinished(() => source.stop());
@@ -129,7 +129,7 @@ describe.skipIf(!hasRealEtcd)('a backup of etcdkit', () => {
     await runCommand(BackupRun, [`--endpoints=${source.endpoint}`, `--to=${root}`]);
     const [file = ''] = await readdir(root);
     const snapshot = join(root, 'snapshot.db');
-    await writeFile(snapshot, gunzipSync(await readFile(join(root, file))));
+    await writeFile(snapshot, zstdDecompressSync(await readFile(join(root, file))));
     const theirs = join(root, 'theirs');
     const argv = ['snapshot', 'restore', snapshot, '--data-dir', theirs];
     execFileSync(REAL_FILES_PROGRAM, argv, { env: REAL_ENVIRONMENT, stdio: 'pipe' });

@@ -59,7 +59,7 @@ it.skipIf(!hasKubernetes || release === undefined)(
       const { stdout } = await site.succeed(here(commands));
       expect(missingLine(shown, stdout), stdout).toBeUndefined();
     }
-    expect((await readdir(site.store)).filter((name) => name.endsWith('.db.gz'))).toEqual([]);
+    expect((await readdir(site.store)).filter((name) => /\.db\.(gz|zst)$/.test(name))).toEqual([]);
 
     await site.follow(() => plane.api.create(MAPS, { metadata: { name: 'later' } }));
     await site.member.client.kv.compact({ revision: await site.revision() });

@@ -74,6 +74,9 @@ it('no command copies a key from a snapshot with a changed value', async () => {
   }
 });
 
+/** Sets a bit of the frame's header that decoders ignore, and that its checksum leaves out. */
+const withUnusedZstdBit: Damage = (bytes) => bytes.fill(bytes.readUInt8(4) | 0x10, 4, 5);
+
 it.each<[string, (name: string) => boolean, Damage, RegExp]>([
   [
     'manifest',
@@ -81,8 +84,7 @@ it.each<[string, (name: string) => boolean, Damage, RegExp]>([
     replacing('"keys": 1', '"keys": 2'),
     /manifest is damaged|do not have revision 3/,
   ],
-  // These bytes of gzip's header are a time, which its own checksum leaves out.
-  ['snapshot', (name) => name.endsWith('.db.gz'), (bytes) => bytes.fill(1, 4, 8), /SHA-256/],
+  ['snapshot', (name) => name.endsWith('.db.zst'), withUnusedZstdBit, /SHA-256/],
   [
     'file of changes',
     (name) => parseSegment({ name, bytes: 0 }) !== undefined,
@@ -142,7 +144,7 @@ it('a snapshot with a changed value passes no check, and starts no test server',
 
 it.each([
   ['manifest', '.json'],
-  ['encrypted snapshot', '.db.gz.age'],
+  ['encrypted snapshot', '.db.zst.age'],
 ])('no older state stands in for a backup with a damaged %s', async (_, suffix) => {
   const site = await Site.start(true);
   for (const value of ['older', 'newest']) {

@@ -127,7 +127,7 @@ it('pruning removes only what is selected, and neither a checked backup nor othe
   await writeAndBackUp(site, '--tag=a', '', '');
   const { name } = JSON.parse((await site.backUp('-w=json')).stdout);
   await writeAndBackUp(site, '');
-  const others = ['notes.json', 'snapshot.db.gz', '.hidden', `${name}-copy.db.gz`];
+  const others = ['notes.json', 'snapshot.db.zst', '.hidden', `${name}-copy.db.zst`];
   for (const other of others) await writeFile(join(site.store, other), '');
   expectRefusal(await site.run(prune), 'requires --keep-within');
   await site.succeed(`${prune} --tag=a --keep-within=1h`);
@@ -143,7 +143,7 @@ it('pruning removes only what is selected, and neither a checked backup nor othe
 it('a backup that has failed its check displaces no sound one', async () => {
   const site = await Site.start();
   await writeAndBackUp(site, '', '', '');
-  const newest = (await readdir(site.store)).sort().findLast((name) => name.endsWith('.db.gz'));
+  const newest = (await readdir(site.store)).sort().findLast((name) => name.endsWith('.db.zst'));
   const path = join(site.store, `${newest}`);
   await writeFile(path, (await readFile(path)).fill(0));
   expect((await site.run('backup verify STORE')).exitCode).toBe(1);

@@ -252,7 +252,7 @@ await step('backup run removes old backups; the newest is verified and restored'
   await backUp();
   await client.put('/app/size', '3');
   await backUp();
-  const stored = fs.readdirSync(join(work, 'backups')).filter((name) => name.endsWith('.db.gz'));
+  const stored = fs.readdirSync(join(work, 'backups')).filter((name) => name.endsWith('.db.zst'));
   assert.ok(stored.length < 3, stored.join());
   assert.match(await etcdkit('backup', 'verify', 'backups'), /sound.*revision 5, 2 keys/);
   await client.kv.deleteRange({ key: '/app/size' });

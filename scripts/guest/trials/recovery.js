@@ -26,7 +26,7 @@ export async function trial(machine) {
 
   // The doctor's last resort, among the remains of the first repair.
   step = await damage(machine);
-  await machine.show(step('etcdkit snapshot restore').replace('BACKUP.db', 'backups/*.db.gz'));
+  await machine.show(step('etcdkit snapshot restore').replace('BACKUP.db', 'backups/*.db.zst'));
   await machine.show(`${step('chown')}\nsystemctl start etcd`);
   assert.deepEqual(await keys(machine), saved);
   return "Debian's etcd has all keys after the guide's restore, the printed salvage and a kill, and the printed restore";

@@ -71,7 +71,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
   static override formats = ['simple', 'json'] as const;
   static override usage = 'backup follow --to <directory or bucket URL>';
   static override examples = [
-    '<%= config.bin %> backup follow --to backups --compression zstd --keep-within 14d',
+    '<%= config.bin %> backup follow --to backups --keep-within 14d',
     '# Also one backup of each of 12 months\n<%= config.bin %> backup follow --to backups --keep-within 14d --keep 1M:12',
   ];
   static override section: Section = 'Cluster maintenance commands';

@@ -91,7 +91,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override formats = ['simple', 'json'] as const;
   static override usage = 'backup run --to <directory or bucket URL>';
   static override examples = [
-    '<%= config.bin %> backup run --to backups --compression zstd --keep 1h:24,1d:14,1M:12',
+    '<%= config.bin %> backup run --to backups --keep 1h:24,1d:14,1M:12',
     '# A backup that the retention policy does not remove\n<%= config.bin %> backup run --to backups --tag pre-upgrade',
     '# All that a lost control-plane node needs\n<%= config.bin %> backup run --kubeadm --include-control-plane --recipients-file recipients.txt --to backups',
     '# A snapshot that k3s, RKE2 or Talos has made\n<%= config.bin %> backup run --from snapshot.db --to backups',

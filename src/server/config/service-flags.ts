@@ -1,5 +1,5 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import { COMPRESSION_TYPE } from '../../tools/archives/compression-kind.js';
+import { COMPRESSION_TYPE, DEFAULT_COMPRESSION } from '../../tools/archives/compression-kind.js';
 import { remoteClusterFlags } from './remote-cluster-settings.js';
 import { GATES, LIST, ORIGINS, UNIQUE_LIST } from './value-types.js';
 
@@ -229,8 +229,8 @@ export const FEATURES = {
   ),
   'backup-compression': valueFlag(
     COMPRESSION_TYPE,
-    'gzip',
-    'Compression of the backups: gzip or zstd.',
+    DEFAULT_COMPRESSION,
+    'Compression of the backups: zstd or gzip.',
   ),
   'backup-recipients-file': valueFlag(
     'string',

@@ -1,7 +1,10 @@
-/** The ways to compress a backup. The first is the default. */
+/** The ways to compress a backup. */
 export const COMPRESSIONS = ['gzip', 'zstd'] as const;
 
 export type Compression = (typeof COMPRESSIONS)[number];
+
+/** For full backups. gzip takes twice the CPU time. */
+export const DEFAULT_COMPRESSION: Compression = 'zstd';
 
 /** The type of a flag that chooses a compression. */
 export const COMPRESSION_TYPE = {

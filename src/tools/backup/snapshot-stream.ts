@@ -10,7 +10,7 @@ import type { SnapshotSource } from '../files/snapshots/snapshot-source.js';
 export function packed(
   chunks: AsyncIterable<Uint8Array>,
   keys: EncryptionKeys | undefined,
-  compression: Compression = 'gzip',
+  compression: Compression,
 ): AsyncIterable<Uint8Array> {
   const plain = compressed(chunks, compression);
   return keys === undefined ? plain : encrypted(plain, keys);

@@ -6,7 +6,7 @@ import { ToolError } from '../../base/tool-error.js';
 import { unknownOptions } from '../../base/unknown-options.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import { isPlain, withTlsFiles } from '../../client/tls-files.js';
-import { COMPRESSIONS } from '../archives/compression-kind.js';
+import { COMPRESSIONS, DEFAULT_COMPRESSION } from '../archives/compression-kind.js';
 import { type BackupSettings, backUp, MissingEncryptionError } from '../backup/making/back-up.js';
 import { checkBackups } from '../backup/restore/check-backups.js';
 import { encryptionKeys } from '../encryption/encryption-keys.js';
@@ -21,7 +21,7 @@ import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js
 const ENCRYPTION_ADVICE = 'give recipients or a passphrase, or set withoutEncryption';
 
 export interface BackupOptions extends OperationOptions, Pick<BackupAccess, 'onNotice'> {
-  /** Default: gzip. zstd is several times faster. */
+  /** Default: zstd. gzip takes twice the CPU time. */
   readonly compression?: 'gzip' | 'zstd' | undefined;
   /** Encrypts the backup for these age recipients or public SSH keys. */
   readonly recipients?: readonly string[] | undefined;
@@ -76,7 +76,7 @@ export async function makeBackup(
       'a backup needs a location; to encrypt it, give either recipients or a passphrase';
     throw new ToolError('invalid-argument', message);
   }
-  const { compression = 'gzip' } = options;
+  const { compression = DEFAULT_COMPRESSION } = options;
   if (!COMPRESSIONS.includes(compression)) {
     throw new ToolError('invalid-argument', `the compression must be ${COMPRESSIONS.join(' or ')}`);
   }

@@ -71,7 +71,7 @@ describe('the backups of a context', () => {
   it.each([1, 2])('have a gap where backup %i is damaged', async (at) => {
     const { run, files, store } = await start();
     for (const value of ['two', 'four', 'six']) await store(value);
-    await writeFile((await files('.db.gz'))[at] ?? '', 'damaged');
+    await writeFile((await files('.db.zst'))[at] ?? '', 'damaged');
     const { stdout, stderr, exitCode } = await run('history / --prefix --fields');
     const [from, to] = [2 * at + 2, 2 * at + 3];
     expect([exitCode, stderr]).toEqual([7, expect.stringMatching(/left out.*is damaged/)]);
@@ -119,7 +119,7 @@ describe('the backups of a context', () => {
     await cluster.follow(backups, async (stored) => stored(await cluster.put('/other', '')));
     await cluster.client.kv.compact({ revision: 3, physical: true });
     expect(await output(run('history /none --prefix'))).toBe('no changes up to revision 3\n');
-    await writeFile((await files('.db.gz'))[0] ?? '', 'damaged');
+    await writeFile((await files('.db.zst'))[0] ?? '', 'damaged');
     expect(await output(run('history /app/ --prefix'), 7)).toBe(
       'no change is known up to revision 3; those before revision 3 are compacted\n',
     );
@@ -145,7 +145,7 @@ describe('the backups of a context', () => {
     await label('b', 'other');
     const line = 'revert --rev=5,7 --selector=app=web';
     expect(await output(run(`${line} --dry-run`))).toContain('2 keys would be taken back');
-    await writeFile((await files('.db.gz'))[0] ?? '', 'damaged');
+    await writeFile((await files('.db.zst'))[0] ?? '', 'damaged');
     await output(run(`${line} --yes`), 1);
     expect((await cluster.client.kv.range({ key: '/' })).header?.revision).toBe(7);
   });

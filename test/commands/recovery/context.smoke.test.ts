@@ -62,7 +62,7 @@ it('a lost key stops each backup, unless a plain one is asked for', async () => 
   expect(existsSync(store)).toBe(false);
   expectRefusal(await run(`backup run ${prod} --to=${root}/copy`), 'no such file');
   const { file } = await byHand(`--to=${root}/copy --without-encryption`);
-  expect(file.encodings).toEqual(['gzip']);
+  expect(file.encodings).toEqual(['zstd']);
   await succeed(`backup verify ${root}/copy ${prod}`);
 });
 

@@ -53,7 +53,7 @@ const remote = (name: string) =>
 const identity = () => `--identity=${local('identity')}`;
 const keyFor = (name: string) => (name.endsWith('age') ? [identity()] : []);
 const ownFile = async (directory: string) =>
-  `${directory}/${(await readdir(local(directory))).find((name) => name.includes('.db.gz'))}`;
+  `${directory}/${(await readdir(local(directory))).find((name) => name.includes('.db.zst'))}`;
 
 /** Each kind of source, as the arguments that name it. */
 const sourcesAt = (place: (name: string) => string): [string, () => Promise<string[]>][] => [

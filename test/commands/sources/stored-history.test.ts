@@ -134,7 +134,7 @@ describe('the history in a directory of backups', () => {
 
   it('fails if a backup that it needs is damaged', async () => {
     const { backups } = await compactedBackups();
-    const [, second = ''] = (await readdir(backups)).filter((name) => name.endsWith('.gz'));
+    const [, second = ''] = (await readdir(backups)).filter((name) => name.endsWith('.zst'));
     await writeFile(join(backups, second), 'damaged');
     const { stdout, stderr, exitCode } = await history(backups);
     expect(stderr).toContain('is damaged');

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { lstat, readdir, readFile, realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
+import { zstdDecompressSync } from 'node:zlib';
 import { makeTempDir } from '../../support/temp-dir.js';
 import { EARLIER, LATEST, output, type Ran } from './scene.js';
 
@@ -167,7 +167,7 @@ export const TABLE: readonly Row[] = [
     result: storedIn('OUT/backups'),
     writes: { path: 'OUT/backups', read: soundStore, old: 'earlier run' },
   }),
-  cluster('backup run', '--to=-', { result: ({ bytes }) => isWhole(gunzipSync(bytes)) }),
+  cluster('backup run', '--to=-', { result: ({ bytes }) => isWhole(zstdDecompressSync(bytes)) }),
   cluster('snapshot save', '-', { result: ({ bytes }) => isWhole(bytes) }),
   cluster('backup follow', '--to=OUT/backups --give-up-after=1s', { isEndless: true }),
   cluster('snapshot diff', 'IN/snapshot.db LINK', { success: 1 }),

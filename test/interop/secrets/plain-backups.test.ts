@@ -86,7 +86,7 @@ describe.skipIf(!hasRealEtcd)('a store of encrypted backups', () => {
   it('stays one after a plain backup of 0.2.0, which nobody may have asked for', async () => {
     const store = await encryptedStore();
     await backUp(store, '--without-encryption');
-    const name = `${(await plainFiles(store))[0]}`.replace('.db.gz', '');
+    const name = `${(await plainFiles(store))[0]}`.replace('.db.zst', '');
     await amendManifest(await openStoreForWriting(store), name, { createdBy: 'etcdkit 0.2.0' });
     expect((await backUp(store)).exitCode).toBe(128);
     expect((await backUp(store, '--without-encryption')).exitCode).toBe(0);

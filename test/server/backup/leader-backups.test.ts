@@ -15,7 +15,7 @@ describe('a server with --backup-to', () => {
     const metrics = async () => (await fetch(`${etcd.url}/metrics`)).text();
     await until('there is a backup', async () => (await metrics()).includes('etcdkit_backup_'));
     const files = await readdir(directory);
-    expect(files.map((name) => name.slice(24))).toEqual(['.db.gz', '.json']);
+    expect(files.map((name) => name.slice(24))).toEqual(['.db.zst', '.json']);
     const text = await metrics();
     expect(text).toContain('\netcdkit_backup_last_succeeded 1\n');
     expect(text).toMatch(/\netcdkit_backup_last_size_bytes [1-9]/);
@@ -25,12 +25,12 @@ describe('a server with --backup-to', () => {
   it('compresses as --backup-compression says', async () => {
     const directory = await tempDir();
     const etcd = await startEtcd({
-      flags: [`--backup-to=${directory}`, '--backup-compression=zstd'],
+      flags: [`--backup-to=${directory}`, '--backup-compression=gzip'],
     });
     onTestFinished(() => etcd.stop());
     const names = async () => (await readdir(directory)).filter((name) => !name.startsWith('.'));
     await until('there is a backup', async () => (await names()).length >= 2);
-    expect((await names())[0]).toMatch(/\.db\.zst$/);
+    expect((await names())[0]).toMatch(/\.db\.gz$/);
   });
 
   it('counts a backup as successful although old backups cannot be removed', async () => {

@@ -137,6 +137,6 @@ function mostWantedFirst(keys: readonly KeyCount[]): KeyCount[] {
 
 async function pack(content: Iterable<Buffer>, keys: EncryptionKeys | undefined): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
-  for await (const chunk of packed(oneByOne(content), keys)) chunks.push(chunk);
+  for await (const chunk of packed(oneByOne(content), keys, 'gzip')) chunks.push(chunk);
   return Buffer.concat(chunks);
 }

@@ -76,7 +76,7 @@ export async function publishSegment(
   try {
     file = await store.create(name);
     let bytes = 0;
-    for await (const chunk of packed(oneByOne(content), keys)) {
+    for await (const chunk of packed(oneByOne(content), keys, 'gzip')) {
       hash?.update(chunk);
       await file.write(chunk);
       bytes += chunk.length;

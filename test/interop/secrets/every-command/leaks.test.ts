@@ -1,6 +1,7 @@
 import { rmSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { compressFrame } from '../../../../src/tools/archives/zstd-library.js';
 import { isRealSince, MAIN_RELEASE, realRelease } from '../../../support/real-programs.js';
 import { sourceDispatcher } from '../../../support/run-command.js';
 import { hasS3Server, S3_KEYS } from '../../../support/s3-server.js';
@@ -34,7 +35,7 @@ describe('the table of secrets', () => {
     expect(offered.map(([name]) => name).filter((name) => !tried.includes(name))).toEqual([]);
   });
 
-  it('is searched in base64 and hex, at any position, below another base64 and in gzip', () => {
+  it('is searched in base64 and hex, at any position, below another base64 and compressed', async () => {
     const search = new SecretSearch({
       ...PLANTED,
       identity: 'I'.repeat(32),
@@ -47,6 +48,10 @@ describe('the table of secrets', () => {
         expect(search.in(Buffer.from(form))).toEqual(['password']);
     }
     expect(search.in(gzipSync(PLANTED.value))).toEqual(['value']);
+    const frame = await compressFrame(Buffer.from(`${PLANTED.value} `.repeat(1000)));
+    expect(search.in(Buffer.concat([Buffer.from('PUT'), frame, Buffer.from('PUT')]))).toEqual([
+      'value',
+    ]);
     expect(search.in(Buffer.from('password'))).toEqual([]);
   });
 });

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readSync } from 'node:fs';
-import { constants, inflateRawSync } from 'node:zlib';
+import { constants, inflateRawSync, zstdDecompressSync } from 'node:zlib';
 import { S3_KEYS } from '../../../support/s3-server.js';
 
 /** 32 letters and digits that occur nowhere by chance. */
@@ -26,6 +26,8 @@ const PIECE_BYTES = 12;
 /** Without a name and a time, as Node.js writes it. */
 const GZIP_HEADER = Buffer.from('1f8b080000000000', 'hex');
 const GZIP_HEADER_BYTES = 10;
+/** With the byte that etcdkit's frames have next: a checksum, and a size of any length. */
+const ZSTD_HEADER = /\x28\xb5\x2f\xfd[\x04\x24\x44\x64\x84\xa4]/g;
 const BLOCK = Buffer.alloc(64 * 1024);
 const ZEROS = Buffer.alloc(BLOCK.length);
 
@@ -62,20 +64,32 @@ export class SecretSearch {
   }
 
   in(content: Buffer): SecretName[] {
-    const texts = [content, ...unpacked(content)].map((bytes) => bytes.toString('latin1'));
+    const texts = [content, ...gunzipped(content), ...unzstded(content)].map((bytes) =>
+      bytes.toString('latin1'),
+    );
     const found = texts.flatMap((text) => text.match(this.#pattern) ?? []);
     return [...new Set(found.flatMap((form) => this.#names.get(form) ?? []))];
   }
 }
 
 /** Returns what a file or a request has in gzip. A killed command leaves that without its end. */
-function unpacked(content: Buffer): Buffer[] {
+function gunzipped(content: Buffer): Buffer[] {
   const start = content.indexOf(GZIP_HEADER);
   if (start < 0) return [];
   // Raw, since other bytes may follow, which gunzip would refuse.
   const deflated = content.subarray(start + GZIP_HEADER_BYTES);
   const part = inflateRawSync(deflated, { finishFlush: constants.Z_SYNC_FLUSH });
-  return [part, ...unpacked(deflated)];
+  return [part, ...gunzipped(deflated)];
+}
+
+/** The same for zstd. */
+function unzstded(content: Buffer): Buffer[] {
+  const starts = [...content.toString('latin1').matchAll(ZSTD_HEADER)].map(({ index }) => index);
+  return starts.map((start, at) =>
+    zstdDecompressSync(content.subarray(start, starts[at + 1]), {
+      finishFlush: constants.ZSTD_e_flush,
+    }),
+  );
 }
 
 /** Reads a file from a position. Of a WAL, it leaves out the 64 MB of zeros that follow the entries. */

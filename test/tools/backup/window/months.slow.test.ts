@@ -411,7 +411,7 @@ class Life {
   async #fault(how: 'lose' | 'damage' | 'archive'): Promise<void> {
     const backups = (await this.#spans()).at(-1)?.backups.slice(-3) ?? [];
     const files = (await readdir(this.#store)).filter(
-      (name) => backups.some((backup) => name.startsWith(backup)) && /\.(gz|json)/.test(name),
+      (name) => backups.some((backup) => name.startsWith(backup)) && /\.(gz|zst|json)/.test(name),
     );
     const file = this.#pick(files);
     const path = join(this.#store, file);
