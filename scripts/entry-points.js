@@ -3,7 +3,7 @@
 /** Programs that run in worker threads, started through `worker-program.ts`. */
 export const WORKERS = [
   'src/server/audit/audit-worker.ts',
-  'src/server/backup/backup-worker.ts',
+  'src/server/backup-worker.ts',
   'src/storage/snap/sha256-worker.ts',
   'src/server/threads/connection-worker.ts',
 ];

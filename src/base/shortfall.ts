@@ -26,6 +26,8 @@ export const SHORTFALLS = {
   },
   // A backup or snapshot was taken from a member that is known to be damaged or out of date.
   'doubtful-data': { exitCode: 1, sentence: 'the data is doubtful' },
+  // The test restore of a new backup has failed, or could not be completed.
+  'failed-drill': { exitCode: 1, sentence: 'the backup is stored, but has failed its drill' },
   // Acknowledged writes are, or may be, gone for good.
   'lost-data': { exitCode: 7, sentence: 'data is or may be lost' },
   // A key has another value than the plan expects, or a live lease holds it.

@@ -3,9 +3,14 @@ import { Duplex } from 'node:stream';
 import { setImmediate } from '../base/platform/time/real-timers.js';
 import { Client } from '../client/client.js';
 import { connectorOver } from '../client/transport/given-socket.js';
-import type { EtcdServer } from './server.js';
 
 /* Connections to a server in the same process. They have no address, so nobody else can make one. */
+
+/** What such a connection needs of a server. */
+export interface InProcessServer {
+  readonly acceptRpc: (socket: Socket) => void;
+  readonly acceptHttp: (socket: Socket) => void;
+}
 
 /** One end of a connection, with what the code for HTTP uses of a socket. */
 class InProcessSocket extends Duplex {
@@ -64,7 +69,7 @@ export function connectInProcess(accept: (socket: Socket) => void): Socket {
 }
 
 /** Returns a client that needs no TLS, whatever the server's ports ask for. The caller closes it. */
-export function inProcessClient(server: Pick<EtcdServer, 'acceptRpc'>): Client {
+export function inProcessClient(server: Pick<InProcessServer, 'acceptRpc'>): Client {
   const connector = connectorOver(() => connectInProcess((socket) => server.acceptRpc(socket)));
   return new Client({ endpoints: ['temporary-server'], environment: {}, connector });
 }

@@ -362,7 +362,11 @@ async function openBackups({
     clock: platform.clock,
     logger: logger.at('backup/leader-backups.ts'),
     registry: metrics.registry,
-    program: platform.workerProgram('server/backup/backup-worker.js'),
+    program: platform.workerProgram('server/backup-worker.js'),
+    async startMember(directory, flags) {
+      const { startWithoutPorts } = await import('./without-ports.js');
+      return startWithoutPorts(startServer, directory, flags);
+    },
   });
 }
 

@@ -9,6 +9,7 @@ import { AlarmType } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { memberSnapshot, sourceFacts } from '../../src/server/backup/member-source.js';
 import { parseServerConfig } from '../../src/server/config/parse-server-config.js';
 import { nodePlatform } from '../../src/server/platform.js';
+import { startPrivateServer } from '../../src/server/private-server.js';
 import { startCluster } from '../../src/testing.js';
 import { makeDueBackup } from '../../src/tools/backup/making/due-backup.js';
 import { parseKeepRules } from '../../src/tools/backup/retention/policy.js';
@@ -198,6 +199,7 @@ describe('a member whose database does not match its WAL', () => {
       await setDamaged(isDamaged);
       const told: unknown[] = [];
       await makeDueBackup({
+        startMember: startPrivateServer,
         config: parsed.config.backup ?? expect.fail('the flags ask for no backups'),
         source: { ...sourceFacts(member), snapshot: (signal) => memberSnapshot(member, signal) },
         due: 0,

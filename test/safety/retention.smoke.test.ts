@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { retentionOf } from '../../src/cli/backup/keep-flags.js';
 import { parseServerConfig } from '../../src/server/config/parse-server-config.js';
+import { startPrivateServer } from '../../src/server/private-server.js';
 import * as purging from '../../src/storage/wal/purge.js';
 import { startEtcd } from '../../src/testing.js';
 import { makeDueBackup } from '../../src/tools/backup/making/due-backup.js';
@@ -67,6 +68,7 @@ it("a server's own backup keeps a window beside its rules", async () => {
       source: await memberSource(site.member.client, () => ({})),
       // No stored backup is as late as this, so a new one is made.
       due: Date.UTC(9999, 0),
+      startMember: startPrivateServer,
       signal: new AbortController().signal,
       report() {},
     });

@@ -7,11 +7,16 @@ import { decryptionKeysOf, type ENCRYPTION_FLAGS, encryptionKeysOf } from '../so
 import type { Terminal } from '../terminal/terminal.js';
 import { keyFilesOf, staticPodsOf } from './backup-context.js';
 import type { COMPRESSION_FLAG } from './compression-flag.js';
+import { type DRILL_FLAG, startDrillMember } from './drill-flag.js';
 import type { INCLUDE_FLAGS } from './include-flags.js';
 import type { V2_FLAG } from './v2-flag.js';
 
 type SettingsFlags = FlagValues<
-  typeof ENCRYPTION_FLAGS & typeof INCLUDE_FLAGS & typeof COMPRESSION_FLAG & typeof V2_FLAG
+  typeof ENCRYPTION_FLAGS &
+    typeof INCLUDE_FLAGS &
+    typeof COMPRESSION_FLAG &
+    typeof V2_FLAG &
+    typeof DRILL_FLAG
 > & {
   readonly to: string;
 };
@@ -34,6 +39,7 @@ export function backupSettingsOf(
       ? (staticPodsOf(flags) ?? staticPodsOf(context) ?? KUBEADM_MANIFESTS)
       : undefined,
     compression: compressionOf(flags.compression),
+    drill: flags.drill ? startDrillMember : undefined,
     withoutV2Keys: flags['without-v2-keys'],
     environment: terminal.environment,
   };

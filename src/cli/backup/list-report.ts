@@ -70,13 +70,14 @@ function cells(backup: ListedBackup, now: number): string[] {
 function lastCheckText({ manifest, damage, isRestorable }: ListedBackup, now: number): string {
   if (manifest instanceof Error)
     return `${manifest.refusal ? 'unreadable' : 'damaged'}: ${manifest.message}`;
-  const { verifiedAt, drilledAt, drill_failure } = manifest.verification;
+  const { verifiedAt, drilledAt, drill_failure, before_encryption } = manifest.verification;
   if (damage !== undefined) return `damaged: ${damage}`;
   if (!isRestorable) return 'archived';
   if (manifest.doubt !== undefined) return `doubtful: ${manifest.doubt}`;
   if (drill_failure !== undefined) return `drill failed ${ageText(drill_failure.at, now)} ago`;
   const passed: string[] = [];
-  if (drilledAt !== undefined) passed.push(`drilled ${ageText(drilledAt, now)} ago`);
+  const limit = before_encryption ? ' without the key' : '';
+  if (drilledAt !== undefined) passed.push(`drilled ${ageText(drilledAt, now)} ago${limit}`);
   // A drill also verifies the backup, and records the same time for both. Show only the drill then.
   if (verifiedAt !== undefined && verifiedAt !== drilledAt) {
     passed.push(`verified ${ageText(verifiedAt, now)} ago`);

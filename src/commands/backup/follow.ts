@@ -11,10 +11,11 @@ import {
 import { backupFailure } from '../../cli/backup/backup-failure.js';
 import { backupSettingsOf } from '../../cli/backup/backup-settings.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
+import { DRILL_FLAG } from '../../cli/backup/drill-flag.js';
 import { INCLUDE_FLAGS } from '../../cli/backup/include-flags.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
-import { eventText } from '../../cli/backup/run-report.js';
+import { drillRemarks, eventText } from '../../cli/backup/run-report.js';
 import { chooseSource } from '../../cli/backup/source-choice.js';
 import { QUIET_FLAG, warningsTo } from '../../cli/backup/store-arguments.js';
 import { V2_FLAG } from '../../cli/backup/v2-flag.js';
@@ -26,7 +27,7 @@ import { ENCRYPTION_FLAGS } from '../../cli/sources/key-flags.js';
 import { abortedBySignals } from '../../cli/terminal/interruption.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import {
-  type FollowerEvent,
+  type FollowEvent,
   followCluster,
   GaveUpError,
 } from '../../tools/backup/making/follow-cluster.js';
@@ -50,6 +51,7 @@ const FLAGS = {
     'exit with an error if no changes could be stored for this long (0 to keep trying)',
   ),
   ...INCLUDE_FLAGS,
+  ...DRILL_FLAG,
   ...COMPRESSION_FLAG,
   ...KEEP_FLAGS,
   ...V2_FLAG,
@@ -114,16 +116,19 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     );
   }
 
-  #tell(event: FollowerEvent, store: BackupStore): void {
+  #tell(event: FollowEvent, store: BackupStore): void {
+    const quiet = this.parsedArguments.flags.quiet === true;
+    if (event.kind === 'drilled') this.terminal.error(drillRemarks(event, quiet));
     if (event.kind === 'problem') {
       this.terminal.error(`${event.problem}\n`);
     } else if (this.requireFormat() === 'json') {
-      this.terminal.out(`${JSON.stringify(event)}\n`);
-    } else if (this.parsedArguments.flags.quiet) {
+      // The result of a drill is in the manifest of the event `backup`.
+      if (event.kind !== 'drilled') this.terminal.out(`${JSON.stringify(event)}\n`);
+    } else if (quiet) {
       return;
     } else if (event.kind === 'backup') {
       this.terminal.out(eventText({ ...event, kind: 'saved' }, store));
-    } else if (event.kind === 'files') {
+    } else if (event.kind === 'files' || event.kind === 'drilled') {
       this.terminal.out(eventText(event, store));
     } else if (event.kind === 'following') {
       this.terminal.out(`Storing all changes after revision ${event.revision}\n`);

@@ -15,6 +15,7 @@ import {
 import { failBackup } from '../../cli/backup/backup-failure.js';
 import { backupSettingsOf } from '../../cli/backup/backup-settings.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
+import { DRILL_FLAG } from '../../cli/backup/drill-flag.js';
 import { INCLUDE_FLAGS } from '../../cli/backup/include-flags.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
@@ -55,6 +56,7 @@ const FLAGS = {
     "when the snapshot of --from was taken (default: the last Kubernetes heartbeat in it, or the file's timestamp)",
   ),
   ...INCLUDE_FLAGS,
+  ...DRILL_FLAG,
   ...COMPRESSION_FLAG,
   ...KEEP_FLAGS,
   schedule: valueFlag(
@@ -80,7 +82,7 @@ const STDOUT = '-';
 export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override summary = 'Takes a full backup of a cluster, once or on a schedule';
   static override description =
-    'Takes a snapshot of a member, verifies it, and stores it compressed, with a manifest beside it. Given several endpoints, uses the first one that is up to date; if they serve different clusters, takes the one that most of them serve, and fails if there is a tie. A failure leaves nothing behind, and earlier backups stay as they are. With --schedule, runs until it is stopped, catches up on a missed backup, and retries a failed one. With --to=- the compressed snapshot goes to standard output, without a manifest.\n\nA snapshot alone does not restore a Kubernetes control plane: --include-control-plane adds the certificates and keys of the node. If a file cannot be read, the snapshot is still stored, and the command fails.';
+    'Takes a snapshot of a member, verifies it, and stores it compressed, with a manifest beside it. Given several endpoints, uses the first one that is up to date; if they serve different clusters, takes the one that most of them serve, and fails if there is a tie. A failure leaves nothing behind, and earlier backups stay as they are. With --schedule, runs until it is stopped, catches up on a missed backup, and retries a failed one. With --to=- the compressed snapshot goes to standard output, without a manifest.\n\n--drill runs a test restore before the data is encrypted, reads the stored files back, and records the result in the manifest. It needs no private key, and so cannot prove that someone has it; "backup verify --drill" does. A backup that fails its drill is kept and marked, no other is removed, and the exit code is 1.\n\nA snapshot alone does not restore a Kubernetes control plane: --include-control-plane adds the certificates and keys of the node. If a file cannot be read, the snapshot is still stored, and the command fails.';
   static override knownAs = [
     'backup DIR => --to DIR',
     'backup add|make|save|take|start|now|init [DIR] => --to DIR',
@@ -92,6 +94,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override usage = 'backup run --to <directory or bucket URL>';
   static override examples = [
     '<%= config.bin %> backup run --to backups --keep 1h:24,1d:14,1M:12',
+    '# The nightly job: encrypted and tested, with only a public key\n<%= config.bin %> backup run --to backups --recipients-file recipients.txt --drill --keep-last 30',
     '# A backup that the retention policy does not remove\n<%= config.bin %> backup run --to backups --tag pre-upgrade',
     '# All that a lost control-plane node needs\n<%= config.bin %> backup run --kubeadm --include-control-plane --recipients-file recipients.txt --to backups',
     '# A snapshot that k3s, RKE2 or Talos has made\n<%= config.bin %> backup run --from snapshot.db --to backups',
@@ -204,6 +207,8 @@ function checkCombinations(flags: FlagValues<typeof FLAGS>, hasRetention: boolea
     throw badArguments(
       '--from, --include and --include-control-plane need a directory or a bucket in --to',
     );
+  if (flags.to === STDOUT && flags.drill)
+    throw badArguments('--drill needs a directory or a bucket in --to');
   if (flags.from !== '' && flags.schedule !== '')
     throw badArguments('--from cannot be used with --schedule');
   if (flags.from === '' && flags['taken-at'] !== '') throw badArguments('--taken-at needs --from');

@@ -5,6 +5,7 @@ import { isLatest, type RecoveryTarget } from '../../base/recovery-target.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { contextOf, withContext } from '../../cli/backup/backup-context.js';
+import { startDrillMember } from '../../cli/backup/drill-flag.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { resetReport } from '../../cli/backup/reset-report.js';
 import { windowJson, windowText } from '../../cli/backup/span-report.js';
@@ -58,11 +59,6 @@ const FLAGS = {
   ...SOURCE_FLAGS,
 };
 
-const startInProcess: CheckOptions['startMember'] = async (directory, flags) => {
-  const { startPrivateServer } = await import('../../server/private-server.js');
-  return startPrivateServer(directory, flags);
-};
-
 /** `backup verify`, which only etcdkit has: checks backups. */
 export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Verifies the integrity of backups, and tests restores';
@@ -103,7 +99,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
         reindexes: flags.reindex,
         acceptsReset: flags['accept-reset'],
         state,
-        startMember: flags.drill ? startInProcess : undefined,
+        startMember: flags.drill ? startDrillMember : undefined,
         demand,
         metricsFile: flags['metrics-file'],
       }),

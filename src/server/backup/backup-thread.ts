@@ -16,7 +16,7 @@ const PART_BYTES = 1024 * 1024;
 /** How long a backup that was aborted may take to remove its files. */
 const ABORT_MILLIS = 5000;
 
-export interface ThreadedBackup extends DueBackup {
+export interface ThreadedBackup extends Omit<DueBackup, 'startMember'> {
   /** URL of the program that the thread runs. */
   readonly program: URL;
   readonly clock: Clock;

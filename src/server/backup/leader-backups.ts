@@ -11,6 +11,7 @@ import {
   type BackupConfig,
   type BackupReport,
   checkBackupConfig,
+  type DueBackup,
   makeDueBackup,
   type ReportGauges,
   reportGauges,
@@ -29,6 +30,8 @@ export interface LeaderBackupsOptions {
   readonly registry: MetricRegistry;
   /** The script that the worker thread runs. If undefined, backups run on this thread. */
   readonly program: URL | undefined;
+  /** For the drills of backups that run on this thread. */
+  readonly startMember: DueBackup['startMember'];
 }
 
 interface Origin {
@@ -120,7 +123,7 @@ export class LeaderBackups {
   }
 
   async #backUp({ member, following }: Origin, due: number, signal: AbortSignal): Promise<void> {
-    const { config, program, clock } = this.#options;
+    const { config, program, clock, startMember } = this.#options;
     const snapshot = (ended: AbortSignal | undefined) => memberSnapshot(member, ended);
     const lag = following && (await lagOf(following, signal));
     const facts = sourceFacts(member);
@@ -128,7 +131,7 @@ export class LeaderBackups {
     const report = (told: BackupReport): void => this.#report(told);
     const backup = { config, due, source, signal, report };
     await (program === undefined
-      ? makeDueBackup(backup)
+      ? makeDueBackup({ ...backup, startMember })
       : backUpOnThread({ ...backup, program, clock }));
   }
 
@@ -147,6 +150,13 @@ export class LeaderBackups {
         remedy:
           'Make a sound member the leader with "etcdkit move-leader"; a standby needs its source',
       });
+    } else if (report.kind === 'drilled') {
+      logger.info('the backup has passed its drill', {
+        backup: report.backup,
+        notes: report.notes,
+      });
+    } else if (report.kind === 'failed drill') {
+      logger.error('the backup has failed its drill', { error: report.reason });
     } else if (report.kind === 'warning') {
       logger.warn('check the backups', { warning: report.warning });
     } else {

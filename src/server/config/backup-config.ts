@@ -12,6 +12,7 @@ export function parseBackup(settings: Settings): BackupConfig | undefined {
     keep: settings.get('backup-keep'),
     keepWithin: settings.get('backup-keep-within'),
     compression: compressionOf(settings.get('backup-compression')),
+    drills: settings.get('backup-drill'),
     recipientsFile: settings.get('backup-recipients-file'),
     passphraseFile: settings.get('backup-passphrase-file'),
   };

@@ -232,6 +232,7 @@ export const FEATURES = {
     DEFAULT_COMPRESSION,
     'Compression of the backups: zstd or gzip.',
   ),
+  'backup-drill': boolFlag('Run a test restore of each backup, before it is encrypted.'),
   'backup-recipients-file': valueFlag(
     'string',
     '',

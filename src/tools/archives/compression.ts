@@ -1,14 +1,14 @@
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
-import { createGunzip, gzip, type ZlibOptions } from 'node:zlib';
+import { createGunzip, gunzip, gzip, type ZlibOptions } from 'node:zlib';
 import { inParallel } from '../../base/chunks.js';
 import { isErrno } from '../../base/platform/errno.js';
 import { noteBufferGarbage } from '../../base/platform/process/buffer-garbage.js';
 import { parallelTasks } from '../../base/platform/process/thread-pool.js';
 import type { Compression } from './compression-kind.js';
 import { BackupDamage } from './damage.js';
-import { compressFrame } from './zstd-library.js';
+import { compressFrame, decompressFrame } from './zstd-library.js';
 
 /* Compresses with gzip or zstd, and decompresses gzip. `zstd.ts` decompresses zstd. */
 
@@ -31,26 +31,33 @@ const compress = promisify<Uint8Array, ZlibOptions, Buffer>(gzip);
 const gzipBlock: Compress = (block) =>
   compress(block, { level: GZIP_LEVEL, chunkSize: block.length + 4096 });
 
-function compressor(compression: Compression): Compress {
-  return compression === 'gzip' ? gzipBlock : compressFrame;
-}
+const gunzipBlock: Compress = (member) => promisify(gunzip)(member, { chunkSize: BLOCK_BYTES });
+
+const CODECS: Readonly<Record<Compression, { compress: Compress; decompress: Compress }>> = {
+  gzip: { compress: gzipBlock, decompress: gunzipBlock },
+  zstd: { compress: compressFrame, decompress: decompressFrame },
+};
 
 /**
  * Compresses blocks of the data on several threads. Each block becomes a gzip member or a zstd
  * frame. A file may have several of these, so `gunzip` and `zstd` read the result like any other.
  * @param chunks each is copied before the next is requested, so they may share their memory
+ * @param isChecked whether each block is decompressed again, and compared
  */
 export async function* compressed(
   chunks: AsyncIterable<Uint8Array>,
   compression: Compression,
+  isChecked = false,
 ): AsyncGenerator<Uint8Array> {
-  const compressBlock = compressor(compression);
+  const codec = CODECS[compression];
   // The buffers of finished blocks are reused. Allocating a new one for each block would make V8
   // run a full garbage collection again and again.
   const unused: Buffer[] = [];
   const memory = (): Buffer => unused.pop() ?? Buffer.allocUnsafeSlow(BLOCK_BYTES);
   yield* inParallel(blocksOf(chunks, memory), parallelTasks(), async (block) => {
-    const result = await compressBlock(block);
+    const result = await codec.compress(block);
+    if (isChecked && !block.equals(await codec.decompress(result)))
+      throw new Error(`${compression} has changed the data; check this machine's memory`);
     if (block.length === BLOCK_BYTES) unused.push(block);
     return result;
   });

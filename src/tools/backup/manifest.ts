@@ -21,6 +21,11 @@ export interface Verification {
   readonly verifiedAt?: string | undefined;
   /** When a member last started from the backup and served it. */
   readonly drilledAt?: string | undefined;
+  /**
+   * Set if the last drill was made with the backup, on the data before it was encrypted. It does not
+   * show that anybody has the decryption key.
+   */
+  readonly before_encryption?: true | undefined;
   /** What the last check of the content found wrong; undefined if it found nothing. */
   readonly problem?: string | undefined;
   readonly problemAt?: string | undefined;
@@ -216,6 +221,15 @@ export function lastDrillOf({
     return drill_failure;
   const at = drillProblemAt ?? drilledAt;
   return at === undefined ? undefined : { at, reason: drillProblem };
+}
+
+/** Returns why the last drill of a backup has failed, if it has. */
+export function drillFailureOf(manifest: Manifest): string | undefined {
+  return lastDrillOf(manifest)?.reason;
+}
+
+export function hasPassedDrill(manifest: Manifest): boolean {
+  return lastDrillOf(manifest) !== undefined && drillFailureOf(manifest) === undefined;
 }
 
 /** Encodes a manifest as readable JSON that ends with a hash of itself. */

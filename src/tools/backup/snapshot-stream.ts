@@ -11,8 +11,9 @@ export function packed(
   chunks: AsyncIterable<Uint8Array>,
   keys: EncryptionKeys | undefined,
   compression: Compression,
+  isChecked = false,
 ): AsyncIterable<Uint8Array> {
-  const plain = compressed(chunks, compression);
+  const plain = compressed(chunks, compression, isChecked);
   return keys === undefined ? plain : encrypted(plain, keys);
 }
 

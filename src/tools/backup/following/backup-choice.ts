@@ -20,7 +20,7 @@ import { StoreError } from '../../stores/store.js';
 import { isDoubtful } from '../doubt.js';
 import { OwnKeys } from '../encryption/key-ids.js';
 import { type Inventory, readInventory } from '../inventory.js';
-import { keyKindOf, logPositionOf, type Manifest } from '../manifest.js';
+import { keyKindOf, lastDrillOf, logPositionOf, type Manifest } from '../manifest.js';
 import { restorablePeriod } from '../metrics/backup-metrics.js';
 import { requireEncryption } from '../plain-backups.js';
 import { type Chain, chainOf, completeMillis, furthestOf, lastMillis } from '../segments/chain.js';
@@ -243,6 +243,8 @@ export class BackupChoice {
       if (manifest.imported !== undefined) continue;
       // A damaged member's changes must not pass for sound, and sound ones need a sound backup.
       if (isDoubtful(chain) !== this.#isMemberDoubtful) continue;
+      // Otherwise another program's backups would take the place of all drilled ones.
+      if (this.#options.needsDrill && lastDrillOf(manifest) === undefined) continue;
       const isWhole = !this.#lost.has(manifest.name) && restorable?.end.revision === end.revision;
       if (isWhole && (await this.#keys.match(manifest))) return chain;
     }

@@ -52,6 +52,8 @@ export interface FollowerOptions extends Protection {
   readonly giveUpMillis?: number | undefined;
   /** The period of which the store should keep every state. */
   readonly windowMillis?: number | undefined;
+  /** Whether only backups that have had a drill are extended. `backUp` then makes such ones. */
+  readonly needsDrill?: boolean | undefined;
   readonly onEvent: (event: FollowerEvent) => void;
   /** Called after each failure, and whenever the store is known to be up to date. */
   readonly onOutcome?: ((isSuccess: boolean) => void) | undefined;

@@ -71,20 +71,32 @@ function blocksOf({
 }
 
 /**
- * Reads and checks an archive.
- * @throws BackupDamage, BackupKeyError, StoreError
+ * Returns the encrypted bytes of an archive, which are checked without a key.
+ * @throws BackupDamage, StoreError
  */
-export async function readArchive(
+export async function readArchiveFile(
   store: BackupStore,
   { file, checksum }: Archive,
-  keys: DecryptionKeys | undefined,
-): Promise<FileTree> {
+): Promise<Buffer> {
   const content = await readStored(store, file, MAX_STORED_BYTES).catch((cause: unknown) => {
     const isMissing = cause instanceof StoreError && cause.isMissing;
     throw isMissing ? new BackupDamage(`${file} is missing`, { cause }) : cause;
   });
   if ((await checksumOf(content)) !== checksum)
     throw new BackupDamage(`${file} does not have the SHA-256 in its name`);
+  return content;
+}
+
+/**
+ * Reads and checks an archive.
+ * @throws BackupDamage, BackupKeyError, StoreError
+ */
+export async function readArchive(
+  store: BackupStore,
+  archive: Archive,
+  keys: DecryptionKeys | undefined,
+): Promise<FileTree> {
+  const content = await readArchiveFile(store, archive);
   const tar = await buffer(decrypted(oneByOne([content]), keys));
   try {
     const tree = new FileTree();
@@ -96,7 +108,7 @@ export async function readArchive(
     }
     return tree;
   } catch (cause) {
-    throw new BackupDamage(`${file} is invalid: ${errorMessage(cause)}`, { cause });
+    throw new BackupDamage(`${archive.file} is invalid: ${errorMessage(cause)}`, { cause });
   }
 }
 

@@ -46,6 +46,8 @@ export interface InclusionOptions {
 export interface IncludedFiles {
   /** Undefined if none was needed, or none could be stored. */
   readonly archive?: Archive | undefined;
+  /** With `archive`: its content. */
+  readonly tree?: FileTree | undefined;
   readonly count: number;
   /** Says which files are not stored. The backup of the data is complete in spite of it. */
   readonly failure: ToolError | undefined;
@@ -161,7 +163,7 @@ export class Inclusion {
     const archive = await storeArchive(store, facts, tree, keys);
     if (isComplete) this.#lastComplete = archive;
     this.#remember(backup, reading);
-    return { ...result(), archive };
+    return { ...result(), archive, tree };
   }
 
   #remember(backup: string, reading: Reading): void {

@@ -123,12 +123,13 @@ function drillText({ chains, nowMillis }: Inventory): string {
   });
   const last = drills.sort((a, b) => a.millis - b.millis).at(-1);
   if (last === undefined) return 'No drill is recorded for them; "backup verify --drill" runs one';
-  const { problem, changes_problem } = last.manifest.verification;
+  const { problem, changes_problem, before_encryption } = last.manifest.verification;
   const drill = `Their last recorded drill, at ${timeWithAge(last.millis, nowMillis)},`;
   if (last.reason !== undefined) return `${drill} failed: ${last.reason}`;
   const damage = problem ?? changes_problem;
+  const limit = before_encryption ? ', but did not use the decryption key' : '';
   return damage === undefined
-    ? `${drill} passed`
+    ? `${drill} passed${limit}`
     : `${drill} tested a backup that is damaged: ${damage}`;
 }
 

@@ -9,9 +9,10 @@ import { backupError } from '../backup-error.js';
 import type { Manifest } from '../manifest.js';
 import { recordOutcome } from '../metrics/outcome-recorder.js';
 import { requireEncryption } from '../plain-backups.js';
+import type { StartMember } from '../restore/drill.js';
 import { checkedSnapshot, packed } from '../snapshot-stream.js';
 import type { TimeClues } from '../snapshot-time.js';
-import { backupShortfalls } from './backup-shortfalls.js';
+import { backupShortfalls, drillShortfalls } from './backup-shortfalls.js';
 import { type BackupJob, type BackupSettings, keysOfContext, openJob } from './job.js';
 import { type BackupEvent, type BackupResult, type BackupRun, makeBackup } from './make-backup.js';
 import { checkSnapshotFile } from './snapshot-import.js';
@@ -20,7 +21,7 @@ import { checkSnapshotFile } from './snapshot-import.js';
 
 export { MissingEncryptionError } from '../plain-backups.js';
 export { validTags } from '../tags.js';
-export type { BackupEvent, BackupSettings };
+export type { BackupEvent, BackupSettings, StartMember };
 
 /** An unpacked copy of a snapshot file, which nobody else changes. */
 export interface SnapshotFile extends TimeClues {
@@ -60,7 +61,7 @@ export async function backUp(
   const job = await recordingFailure(caller, openJob(settings));
   return caller.abortable(async (signal) => {
     const { manifest, laterFailures } = await backUpFromOrigin(job, caller, signal);
-    const shortfalls = backupShortfalls(manifest, job);
+    const shortfalls = [...backupShortfalls(manifest, job), ...drillShortfalls(manifest, job)];
     const thrown = shortfalls.length === 0 ? laterFailures.slice(0, 1) : [];
     for (const error of laterFailures.slice(thrown.length)) caller.onProblem(errorMessage(error));
     requireNoShortfall(shortfalls);
@@ -87,7 +88,8 @@ export async function backUpOnSchedule(
       signal,
       due,
     );
-    for (const { text } of backupShortfalls(manifest, job)) caller.onProblem(text);
+    const shortfalls = [...backupShortfalls(manifest, job), ...drillShortfalls(manifest, job)];
+    for (const { text } of shortfalls) caller.onProblem(text);
     for (const error of laterFailures.map(backupError)) {
       caller.onProblem(`the backup was saved, but a later step failed: ${errorMessage(error)}`);
     }

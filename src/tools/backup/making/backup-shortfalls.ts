@@ -1,6 +1,6 @@
 import type { Shortfall } from '../../../base/shortfall.js';
 import { doubtShortfalls } from '../doubt.js';
-import { type Manifest, v2Warning } from '../manifest.js';
+import { lastDrillOf, type Manifest, v2Warning } from '../manifest.js';
 import type { BackupJob } from './job.js';
 
 /** Returns the reasons for which a backup that is stored does not stand for its whole cluster. */
@@ -12,4 +12,19 @@ export function backupShortfalls(
   const hint = '--without-v2-keys accepts a backup without them.';
   const omitted: Shortfall[] = text === undefined ? [] : [{ kind: 'left-out', text, hint }];
   return [...doubtShortfalls(backup), ...omitted];
+}
+
+/** Returns why a backup has not passed the drill that its job asks for. */
+export function drillShortfalls(
+  backup: Manifest,
+  { drill }: Pick<BackupJob, 'drill'>,
+): Shortfall[] {
+  if (drill === undefined) return [];
+  const last = lastDrillOf(backup);
+  if (last === undefined)
+    return [{ kind: 'unchecked', text: `the backup ${backup.name} was not drilled` }];
+  if (last.reason === undefined) return [];
+  const reason = last.reason.replace(/^the drill failed: /, '');
+  const text = `the drill of the backup ${backup.name} failed: ${reason}`;
+  return [{ kind: 'failed-drill', text, hint: 'The backup is marked, and no other was removed.' }];
 }

@@ -11,7 +11,9 @@ import { StoreError } from '../../stores/store.js';
 import { doubtText } from '../doubt.js';
 import { lastDrill, type Outcome, OutcomeGauges } from '../metrics/backup-metrics.js';
 import { MissingEncryptionError } from '../plain-backups.js';
+import type { StartMember } from '../restore/drill.js';
 import { parseRetention } from '../retention/policy.js';
+import { drillShortfalls } from './backup-shortfalls.js';
 import { type BackupSettings, openJob } from './job.js';
 import { type BackupEvent, makeBackup } from './make-backup.js';
 
@@ -29,6 +31,8 @@ export interface BackupConfig {
   /** Every state of this period is kept; empty: none. */
   readonly keepWithin: string;
   readonly compression: Compression;
+  /** Whether each backup gets a drill, a test restore. */
+  readonly drills: boolean;
   /** The file with the age recipients; empty: none. */
   readonly recipientsFile: string;
   /** The file with the passphrase; empty: none. */
@@ -42,6 +46,7 @@ export interface DueBackup {
   readonly due: number;
   readonly signal: AbortSignal;
   readonly report: (report: BackupReport) => void;
+  readonly startMember: StartMember;
 }
 
 /** Information about backups for the metrics and the log. */
@@ -50,6 +55,8 @@ export type BackupReport =
   | { readonly kind: 'removed'; readonly count: number }
   | { readonly kind: 'not removed'; readonly reason: string }
   | { readonly kind: 'doubtful'; readonly reason: string }
+  | { readonly kind: 'drilled'; readonly backup: string; readonly notes: readonly string[] }
+  | { readonly kind: 'failed drill'; readonly reason: string }
   | { readonly kind: 'warning'; readonly warning: string }
   | { readonly kind: 'backup' | 'drill'; readonly outcome: Outcome };
 
@@ -98,13 +105,19 @@ export async function checkBackupConfig(config: BackupConfig): Promise<void> {
  * backup, removes the backups that no retention rule keeps. Also reports the latest backup and the
  * latest drill (a test restore) that are recorded in the store.
  */
-export async function makeDueBackup({ config, source, due, signal, report }: DueBackup) {
-  const job = await openJob(settingsOf(config));
+export async function makeDueBackup(backup: DueBackup): Promise<void> {
+  const { config, source, due, signal, report, startMember } = backup;
+  const job = await openJob({
+    ...settingsOf(config),
+    drill: config.drills ? startMember : undefined,
+  });
   const { store } = job;
   const onEvent = (event: BackupEvent): void => {
     if (event.kind === 'saved') {
       const { file, revision } = event.manifest;
       report({ kind: 'made', place: store.locate(file.name), revision });
+    } else if (event.kind === 'drilled' && event.verification.drilledAt !== undefined) {
+      report({ kind: 'drilled', backup: event.backup, notes: event.notes });
     } else if (event.kind === 'warning' || event.kind === 'removed') {
       report(event);
     }
@@ -115,7 +128,10 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
     source: async () => source,
     onEvent,
     // The caller records failures, because it also sees those of this thread.
-    record: (outcome) => outcome && report({ kind: 'backup', outcome }),
+    record(outcome) {
+      if (outcome !== undefined) report({ kind: 'backup', outcome });
+      if (outcome?.drill !== undefined) report({ kind: 'drill', outcome: outcome.drill });
+    },
   }).catch((error: unknown) => {
     if (!(error instanceof MissingEncryptionError)) throw error;
     // The hint of the error names the flags of `backup run`.
@@ -125,7 +141,10 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
   });
   // This is not thrown, because a retry would find the same fault.
   if (manifest.doubt !== undefined) report({ kind: 'doubtful', reason: doubtText(manifest) });
+  for (const { text } of drillShortfalls(manifest, job))
+    report({ kind: 'failed drill', reason: text });
   for (const error of laterFailures) report({ kind: 'not removed', reason: errorMessage(error) });
+  if (config.drills) return;
   const drill = await lastDrill(store).catch((error: unknown) => {
     report({ kind: 'warning', warning: `the last drill is unknown: ${errorMessage(error)}` });
   });

@@ -5,13 +5,13 @@ import { requireNoShortfall, type Shortfall } from '../../../base/shortfall.js';
 import type { ToolError } from '../../../base/tool-error.js';
 import { StoreError } from '../../stores/store.js';
 import { Follower } from '../following/follower.js';
-import type { FollowerOptions } from '../following/follower-options.js';
+import type { FollowerEvent, FollowerOptions } from '../following/follower-options.js';
 import type { Manifest } from '../manifest.js';
 import { backupOutcome } from '../metrics/backup-metrics.js';
 import type { OutcomeRecorder } from '../metrics/outcome-recorder.js';
 import type { Pruned } from '../retention/prune.js';
 import { NO_WINDOW_WARNING } from '../retention/retention.js';
-import { backupShortfalls } from './backup-shortfalls.js';
+import { backupShortfalls, drillShortfalls } from './backup-shortfalls.js';
 import type { BackupJob } from './job.js';
 import { applyRetention, type BackupEvent, type BackupRun, makeBackup } from './make-backup.js';
 
@@ -28,12 +28,17 @@ const REMEMBERED_WARNINGS = 16;
  */
 const STOP_MILLIS = 25_000;
 
+/** What `backup follow` tells its user. */
+export type FollowEvent = FollowerEvent | Extract<BackupEvent, { readonly kind: 'drilled' }>;
+
 export interface FollowJob
   extends Omit<
       FollowerOptions,
       | 'backUp'
       | 'storeFiles'
       | 'windowMillis'
+      | 'needsDrill'
+      | 'onEvent'
       | 'onOutcome'
       | 'onRestorable'
       | 'onAdopted'
@@ -44,20 +49,21 @@ export interface FollowJob
   /** Connects to a member for one full backup. */
   readonly connect: () => Pick<BackupRun, 'source'> & { close(): void };
   readonly metrics: OutcomeRecorder;
+  readonly onEvent: (event: FollowEvent) => void;
 }
 
 /**
  * Stores all changes of a cluster until the signal is aborted, with full backups, retention and
  * metrics. Returns at most {@link STOP_MILLIS} after the signal, even if requests are still open.
  * @throws the errors of {@link Follower.run}; ShortfallError if the store may lack something from
- *   before the signal, or the backup is doubtful; ToolError if included files are not stored
+ *   before the signal, or the backup is doubtful or has failed its drill; ToolError if included files are not stored
  */
 export async function followBackups(job: FollowJob): Promise<void> {
   const { store, retention, metrics, clock } = job;
   const warn = warnerWithoutRepeats(job);
   const onEvent = (event: BackupEvent): void => {
     if (event.kind === 'warning') warn(event.warning);
-    if (event.kind === 'files') job.onEvent(event);
+    if (event.kind === 'files' || event.kind === 'drilled') job.onEvent(event);
   };
   const report = (error: unknown): void => {
     if (!job.signal.aborted) job.onEvent({ kind: 'problem', problem: errorMessage(error) });
@@ -92,13 +98,14 @@ export async function followBackups(job: FollowJob): Promise<void> {
   let shortfalls: readonly Shortfall[] = [];
   const noteShortfalls = (manifest: Manifest): void => {
     const known = shortfalls.map(({ text }) => text);
-    shortfalls = backupShortfalls(manifest, job);
+    shortfalls = [...backupShortfalls(manifest, job), ...drillShortfalls(manifest, job)];
     for (const { text } of shortfalls) if (!known.includes(text)) report(text);
   };
   const withoutPruning: BackupJob = { ...job, retention: undefined };
   const follower = new Follower({
     ...job,
     windowMillis: retention?.withinMillis,
+    needsDrill: job.drill !== undefined,
     async storeFiles(name, revision) {
       if (job.inclusion === undefined) return;
       areFilesCheckedAfterSignal = false;
@@ -112,13 +119,18 @@ export async function followBackups(job: FollowJob): Promise<void> {
     },
     async backUp(signal, leftBackup) {
       const { source, close } = job.connect();
-      const { manifest, laterFailures, files } = await makeBackup(withoutPruning, {
-        signal,
-        source,
-        leftBackup,
-        onEvent,
-        record: (outcome) => metrics.record('backup', outcome),
-      }).finally(close);
+      // A last backup, after the signal, has only seconds. A drill must not use them up.
+      const drill = job.signal.aborted ? undefined : job.drill;
+      const { manifest, laterFailures, files } = await makeBackup(
+        { ...withoutPruning, drill },
+        {
+          signal,
+          source,
+          leftBackup,
+          onEvent,
+          record: (outcome) => metrics.record('backup', outcome),
+        },
+      ).finally(close);
       recorded = manifest.name;
       filesFailure = files?.failure;
       laterFailures.forEach(report);
@@ -133,7 +145,8 @@ export async function followBackups(job: FollowJob): Promise<void> {
     // The backup follower extends an existing backup. The program that made it may write no
     // metrics, or write them to another file, so the backup is recorded here too.
     onResumed(manifest) {
-      if (manifest.name !== recorded) metrics.record('backup', backupOutcome(manifest));
+      if (manifest.name !== recorded)
+        metrics.record('backup', backupOutcome(manifest, job.drill !== undefined));
       recorded = manifest.name;
     },
     onExtending: noteShortfalls,

@@ -5,15 +5,14 @@ import type { Client } from '../../../client/client.js';
 import type { HttpServer } from '../../../client/http-request.js';
 import type { FollowStatus } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { BackupStore } from '../../stores/store.js';
-import type { FollowerEvent } from '../following/follower-options.js';
 import { MemberChoice } from '../following/member-choice.js';
 import { GaveUpError } from '../following/outage.js';
 import { CALL_MILLIS } from '../following/users-watch.js';
 import { OutcomeRecorder } from '../metrics/outcome-recorder.js';
-import { type FollowJob, followBackups } from './follow-backups.js';
+import { type FollowEvent, type FollowJob, followBackups } from './follow-backups.js';
 import { type BackupSettings, openJob } from './job.js';
 
-export { type FollowerEvent, GaveUpError };
+export { type FollowEvent, GaveUpError };
 
 /** Connections to a cluster, which are closed together. */
 interface Connections {
@@ -32,7 +31,7 @@ interface FollowRequest extends Pick<FollowJob, 'connect' | 'intervalMillis' | '
   readonly metricsFile: string;
   /** Is called once the cluster has answered. Until then, a stop has nothing to finish. */
   readonly stopSignal: () => AbortSignal;
-  readonly onEvent: (event: FollowerEvent, store: BackupStore) => void;
+  readonly onEvent: (event: FollowEvent, store: BackupStore) => void;
   readonly onWarning: (warning: string) => void;
   readonly onMetricsProblem: (problem: string) => void;
 }

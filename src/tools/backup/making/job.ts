@@ -7,6 +7,7 @@ import { type BackupStore, StoreError } from '../../stores/store.js';
 import { encryptionKeysFrom } from '../encryption/derived-keys.js';
 import type { Inclusion, InclusionOptions } from '../included/inclusion.js';
 import type { Protection } from '../plain-backups.js';
+import type { StartMember } from '../restore/drill.js';
 import type { Retention } from '../retention/policy.js';
 
 /*
@@ -19,6 +20,8 @@ interface BackupPolicy extends Pick<Protection, 'withoutEncryption'> {
   readonly compression: Compression;
   /** Undefined to keep all backups. */
   readonly retention?: Retention | undefined;
+  /** If it is set, each full backup is drilled, with a member that this function starts. */
+  readonly drill?: StartMember | undefined;
   readonly tags?: readonly string[] | undefined;
   /** Whether the user knows that the cluster's keys of the v2 API are in no backup. */
   readonly withoutV2Keys?: boolean | undefined;

@@ -16,9 +16,15 @@ import { type BackupStore, isFileRefusal, unlessRefused } from '../../stores/sto
 import { isInFuture } from '../backup-order.js';
 import { latestBackup, readCatalog } from '../catalog.js';
 import { machineSecret, machineSecretPath } from '../encryption/machine-secret.js';
-import type { Archive } from '../included/archive-name.js';
+import { type Archive, archivesIn } from '../included/archive-name.js';
 import { readInventory } from '../inventory.js';
-import { keyText, type Manifest } from '../manifest.js';
+import {
+  drillFailureOf,
+  keyText,
+  lastDrillOf,
+  type Manifest,
+  type Verification,
+} from '../manifest.js';
 import { backupOutcome, type Outcome } from '../metrics/backup-metrics.js';
 import { type Pruned, removeExpired } from '../retention/prune.js';
 import { NO_WINDOW_WARNING } from '../retention/retention.js';
@@ -27,6 +33,7 @@ import { hasTag } from '../tags.js';
 import { changeText, unrecoveredChange } from '../timelines/history-change.js';
 import { looksReset } from '../timelines/reset.js';
 import { historyChanges, timelinesOf } from '../timelines.js';
+import type { DrillFindings } from './drill-new-backup.js';
 import type { BackupJob } from './job.js';
 import { type Draft, runBackup, type StoredBackup } from './run-backup.js';
 import { type CheckedSnapshot, planImport } from './snapshot-import.js';
@@ -49,6 +56,11 @@ export type BackupEvent =
   /** The store already has the snapshot file. */
   | { readonly kind: 'present'; readonly manifest: Manifest }
   | { readonly kind: 'files'; readonly archive: Archive; readonly count: number }
+  | ({
+      readonly kind: 'drilled';
+      readonly backup: string;
+      readonly verification: Verification;
+    } & DrillFindings)
   | { readonly kind: 'removed'; readonly count: number };
 
 /** What differs between the backups of one job. */
@@ -73,7 +85,7 @@ export interface BackupRun extends Pick<Draft, 'onProgress'> {
 
 /**
  * The new backup or, if a scheduled backup had already been made, that one. The caller must check
- * it with `backupShortfalls`.
+ * it with `backupShortfalls` and `drillShortfalls`.
  */
 export interface BackupResult extends StoredBackup {
   /**
@@ -92,7 +104,7 @@ export async function makeBackup(job: BackupJob, run: BackupRun): Promise<Backup
   const { store } = job;
   const { signal, onEvent } = run;
   const record = async (outcome: Outcome | undefined): Promise<void> => run.record(outcome);
-  const { manifest, earlier, newer, files } = await backUpIfDue(job, run).catch(
+  const { manifest, earlier, newer, files, findings } = await backUpIfDue(job, run).catch(
     async (error: unknown) => {
       if (signal.aborted) throw error;
       await record(undefined).catch((refusal: unknown) => {
@@ -108,11 +120,14 @@ export async function makeBackup(job: BackupJob, run: BackupRun): Promise<Backup
   const remember = (error: unknown): void => void laterFailures.push(error);
   // The metrics describe the latest backup, which an old file does not change.
   const isReset = newer ? undefined : earlier && endsWithReset([...earlier, chainOf(manifest, [])]);
-  const isSuccess = files?.failure === undefined && (newer ?? manifest).doubt === undefined;
-  await record({ ...backupOutcome(newer ?? manifest), isSuccess, isReset }).catch(remember);
+  const outcome = backupOutcome(newer ?? manifest, job.drill !== undefined);
+  const hasFailed = files?.failure !== undefined || hasFailedDrill(job, manifest);
+  await record({ ...outcome, isSuccess: outcome.isSuccess && !hasFailed, isReset }).catch(remember);
   if (earlier !== undefined) onEvent({ kind: 'saved', manifest });
   if (files?.archive) onEvent({ kind: 'files', archive: files.archive, count: files.count });
   for (const warning of files?.warnings ?? []) onEvent({ kind: 'warning', warning });
+  const { name: backup, verification } = manifest;
+  if (findings !== undefined) onEvent({ kind: 'drilled', backup, verification, ...findings });
   if (earlier === undefined) return { manifest, laterFailures, files };
   const warnings = [
     historyWarning(store, earlier, manifest),
@@ -128,9 +143,13 @@ export async function makeBackup(job: BackupJob, run: BackupRun): Promise<Backup
   return { manifest, laterFailures, files };
 }
 
+function hasFailedDrill({ drill }: BackupJob, manifest: Manifest): boolean {
+  return drill !== undefined && drillFailureOf(manifest) !== undefined;
+}
+
 /**
  * Removes the backups that the retention no longer keeps now that `latest` exists. Tells the user
- * how many were removed, and which are locked.
+ * how many were removed, and which are locked. Nothing is removed for a backup that has failed a drill.
  * @returns what became of each backup
  * @throws StoreError
  */
@@ -139,7 +158,7 @@ export async function applyRetention(
   latest: Manifest,
   onEvent: BackupRun['onEvent'],
 ): Promise<readonly Pruned[]> {
-  if (retention === undefined) return [];
+  if (retention === undefined || drillFailureOf(latest) !== undefined) return [];
   const { withinMillis } = retention;
   const onWarning = (warning: string): void => onEvent({ kind: 'warning', warning });
   const outcomes = await removeExpired(store, { ...retention, onWarning }, latest);
@@ -221,8 +240,10 @@ async function backUpIfDue(job: BackupJob, run: BackupRun): Promise<MadeBackup> 
     const made = latest && Date.parse(latest.startedAt) >= due ? latest : undefined;
     // Another node may have made it, without the files of this one. A doubtful one does not spare a
     // sound member its backup.
-    if (made !== undefined && (made.doubt === undefined || source.doubt !== undefined))
-      return { manifest: made, files: await inclusion?.store(store, made) };
+    if (made !== undefined && (made.doubt === undefined || source.doubt !== undefined)) {
+      const files = await inclusion?.store(store, made);
+      if (job.drill === undefined || wasDrilledWith(made, files)) return { manifest: made, files };
+    }
   }
   if (source.warning !== undefined) onEvent({ kind: 'warning', warning: source.warning });
   const made = await storeBackup(job, run, { source, secret, earlier: chains });
@@ -233,6 +254,15 @@ async function backUpIfDue(job: BackupJob, run: BackupRun): Promise<MadeBackup> 
     ...made,
     earlier: current.filter(({ manifest }) => manifest.name !== made.manifest.name),
   };
+}
+
+/** Whether a backup has had a drill that covered the files of this node, if it has any. */
+function wasDrilledWith(manifest: Manifest, files: StoredBackup['files']): boolean {
+  if (lastDrillOf(manifest) === undefined) return false;
+  if (files === undefined) return true;
+  const [drilled] = archivesIn([{ name: manifest.included_files ?? '' }]);
+  // Files get no new archive if this process has stored them with that backup.
+  return drilled !== undefined && drilled.node === (files.archive ?? drilled).node;
 }
 
 async function importSnapshot(

@@ -13,6 +13,7 @@ import { keyKindOf, type Manifest } from '../manifest.js';
 import { requireEncryption } from '../plain-backups.js';
 import type { Chain } from '../segments/chain.js';
 import { placedManifest } from '../timelines/continuity.js';
+import type { DrillFindings } from './drill-new-backup.js';
 import { withConfirmedIds } from './imported-cluster.js';
 import type { BackupJob } from './job.js';
 import type { ImportPlan } from './snapshot-import.js';
@@ -20,7 +21,7 @@ import { type Capture, storeSnapshot } from './store-snapshot.js';
 
 /*
  * Stores one full backup: claims its name, has `store-snapshot.ts` store the snapshot, adds the
- * included files, and then writes the manifest. After a failure nothing is left. `make-backup.ts`
+ * included files, drills it if asked to, and then writes the manifest. After a failure nothing is left. `make-backup.ts`
  * calls it, and does what comes before and after.
  */
 
@@ -45,6 +46,8 @@ export interface StoredBackup {
   readonly manifest: Manifest;
   /** Undefined if the job includes no files. */
   readonly files: IncludedFiles | undefined;
+  /** Set if the backup has just been drilled. The result is in the manifest. */
+  readonly findings?: DrillFindings | undefined;
 }
 
 /**
@@ -103,15 +106,23 @@ export async function runBackup(job: BackupJob, draft: Draft): Promise<StoredBac
       verification: {},
     };
     const backup = { ...draft, store, keys, manifest: described, snapshot: snapshot.partPath };
-    const manifest =
+    const placed =
       imported === undefined
         ? await placedManifest(backup, await withConfirmedIds(backup, earlier))
         : await imported.place(backup);
+    // The manifest is written once, with the result. So no other program takes a backup that is about
+    // to fail for a good one, and a store that never replaces a file has the result too.
+    const drilled =
+      job.drill &&
+      (await (
+        await import('./drill-new-backup.js')
+      ).drillNewBackup({ ...backup, facts: stored, files }, job.drill));
+    const manifest = drilled ? { ...placed, verification: drilled.verification } : placed;
     await writeManifest(store, manifest);
     // The claim is the hidden file that has reserved the name (`claims.ts`). A failure to remove it
     // is ignored: it does not affect a complete backup, and a later backup cleans it up.
     await claimed.release().catch(() => {});
-    return { manifest, files };
+    return { manifest, files, findings: drilled?.findings };
   } catch (error) {
     // Remove the backup, because a file may have been published although the store reported an
     // error. If the store refuses to remove the file, the claim stays: the file is not listed, and

@@ -10,7 +10,7 @@ import { unlessRefused } from '../../stores/store.js';
 import { isInFuture } from '../backup-order.js';
 import { OwnKeys } from '../encryption/key-ids.js';
 import { readInventory } from '../inventory.js';
-import { type ImportFacts, type Manifest, problemOf } from '../manifest.js';
+import { hasPassedDrill, type ImportFacts, type Manifest, problemOf } from '../manifest.js';
 import { type Chain, chainOf, completeMillis } from '../segments/chain.js';
 import { clusterOfSnapshot, doubtOfFile, type SnapshotCluster } from '../snapshot-cluster.js';
 import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
@@ -166,11 +166,15 @@ async function hasOtherRows(
   return (await matchSamples(nodeFs, path, samples, secret)).some((match) => match.hasOtherRow);
 }
 
-/** Whether a backup is intact, and has the tags and the encryption keys that a new one would get. */
-async function meets(manifest: Manifest, { store, keys, tags = [] }: BackupJob): Promise<boolean> {
+/** Whether a backup is intact, and has the tags, the drill and the encryption keys that a new one would get. */
+async function meets(
+  manifest: Manifest,
+  { store, keys, tags = [], drill }: BackupJob,
+): Promise<boolean> {
   return (
     problemOf(manifest) === undefined &&
     tags.every((tag) => hasTag(manifest, tag)) &&
+    (drill === undefined || hasPassedDrill(manifest)) &&
     (await new OwnKeys(store, keys).match(manifest)) &&
     (await sha256Of(store.read(manifest.file.name)).catch(unlessRefused)) === manifest.file.sha256
   );

@@ -66,7 +66,7 @@ export async function storeSnapshot(
   name: string,
   download: Download,
 ): Promise<StoredSnapshot> {
-  const { store, keys, compression } = job;
+  const { store, keys, compression, drill } = job;
   const { fs, source, secret } = capture;
   const { file, growth } = download;
   const latest = await sharableBackup(job, capture);
@@ -75,7 +75,8 @@ export async function storeSnapshot(
   let stored: UnpublishedFile | undefined;
   const pack = async (): Promise<Pick<BackupFile, 'bytes' | 'sha256'>> => {
     stored = await store.create(fileName, steps.signal);
-    return writeAll(stored, packed(blocksOf(download), keys, compression));
+    // A drill restores the plain snapshot, so it does not show a fault of the compression.
+    return writeAll(stored, packed(blocksOf(download), keys, compression, drill !== undefined));
   };
   try {
     // If the member is still at the revision of the latest backup, the upload may be needless. The
@@ -158,9 +159,11 @@ class Steps {
 
 /** Returns the latest backup, if its file can be shared in case the data is the same. */
 async function sharableBackup(
-  { store, keys, compression }: BackupJob,
+  { store, keys, compression, drill }: BackupJob,
   { source, secret }: Capture,
 ): Promise<Manifest | undefined> {
+  // The earlier file has the same rows, but not the bytes that the drill tests.
+  if (drill !== undefined) return undefined;
   if (keys !== undefined && secret === undefined) return undefined;
   const latest = await latestBackup(store, source.clusterId.toString(16));
   if (latest?.content === undefined) return undefined;

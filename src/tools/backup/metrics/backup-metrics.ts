@@ -2,7 +2,7 @@ import type { Gauge } from '../../../base/metrics.js';
 import type { Period } from '../../../base/period.js';
 import type { BackupStore } from '../../stores/store.js';
 import { readCatalog } from '../catalog.js';
-import { lastDrillOf, type Manifest, problemOf } from '../manifest.js';
+import { hasPassedDrill, lastDrillOf, type Manifest, problemOf } from '../manifest.js';
 
 /*
  * The Prometheus gauges `etcdkit_backup_*`, with which operators alert on failed or missing
@@ -23,9 +23,17 @@ export interface GaugeRegistry {
 }
 
 /**
- * What an outcome is about. `follow` is an attempt of `backup follow` to store the latest changes.
+ * What an outcome is about. `verify` is a drill of `backup verify`, which alone proves a decryption
+ * key. It counts as a `drill` too, but those of new backups must not hide its failure.
  */
-export type OutcomeKind = 'backup' | 'drill' | 'follow';
+export type OutcomeKind = keyof typeof NOUNS;
+
+const NOUNS = {
+  backup: 'backup',
+  drill: 'drill',
+  verify: 'drill of backup verify',
+  follow: 'attempt to store changes',
+};
 
 /** The outcome of a backup, or of a drill. */
 export interface Outcome {
@@ -37,6 +45,8 @@ export interface Outcome {
   readonly bytes: number | undefined;
   /** Only for a new backup: whether its cluster seems to have come back empty. */
   readonly isReset?: boolean | undefined;
+  /** Only for a backup whose job drills it. */
+  readonly drill?: Outcome | undefined;
 }
 
 /** Gauges for the last backup, or for the last drill. */
@@ -45,9 +55,8 @@ export class OutcomeGauges {
 
   constructor(registry: GaugeRegistry, what: OutcomeKind) {
     const prefix = METRIC_PREFIX + (what === 'backup' ? '' : `${what}_`);
-    const noun = what === 'follow' ? 'attempt to store changes' : what;
     const gauge = (name: keyof typeof HELP) =>
-      registry.labelledGauge(prefix + name, HELP[name].replace('%', noun));
+      registry.labelledGauge(prefix + name, HELP[name].replace('%', NOUNS[what]));
     this.#gauges = {
       last_timestamp_seconds: gauge('last_timestamp_seconds'),
       last_success_timestamp_seconds: gauge('last_success_timestamp_seconds'),
@@ -113,10 +122,20 @@ const HELP = {
   cluster_reset: 'Whether the last % was of a cluster that seems to have come back empty (1).',
 };
 
-/** Returns the outcome that a manifest describes. */
-export function backupOutcome({ startedAt, durationMillis, file, doubt }: Manifest): Outcome {
+/**
+ * Returns the outcome that a manifest describes.
+ * @param isDrilled whether the backup counts only if it has passed a drill
+ */
+export function backupOutcome(manifest: Manifest, isDrilled: boolean): Outcome {
+  const { startedAt, durationMillis, file, doubt, verification } = manifest;
   const endedAt = Date.parse(startedAt) + durationMillis;
-  return { endedAt, isSuccess: doubt === undefined, durationMillis, bytes: file.bytes };
+  const outcome = { endedAt, isSuccess: doubt === undefined, durationMillis, bytes: file.bytes };
+  if (!isDrilled || lastDrillOf(manifest) === undefined) return outcome;
+  const isSuccess = outcome.isSuccess && hasPassedDrill(manifest);
+  // The drill has the time of its backup. A later one tells the alerts that the cluster was not
+  // reset, which this drill does not check.
+  const drill = { ...outcome, isSuccess, durationMillis: verification.drillMillis };
+  return { ...outcome, isSuccess, drill };
 }
 
 /**

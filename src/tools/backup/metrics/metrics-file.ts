@@ -75,11 +75,14 @@ export async function updateMetricsFile(
   const gauges = {
     backup: new OutcomeGauges(metrics, 'backup'),
     drill: new OutcomeGauges(metrics, 'drill'),
+    verify: new OutcomeGauges(metrics, 'verify'),
     follow: new OutcomeGauges(metrics, 'follow'),
     restorable: new RestorableGauges(metrics),
   };
   metrics.restore(await readSmallFile(fs, path));
   if (outcome !== undefined) gauges[what].record(outcome);
+  const drill = what === 'verify' ? outcome : outcome?.drill;
+  if (drill !== undefined) gauges.drill.record(drill);
   if (restorable !== undefined) gauges.restorable.record(restorable);
   await replaceFile(fs, path, metrics.text(), { sharedMode: FILE_MODE });
 }

@@ -160,7 +160,7 @@ export async function* checkBackups(
       durationMillis,
       bytes,
     };
-    await updateMetricsFile({ fs: nodeFs, path: metricsFile }, 'drill', outcome, restorable);
+    await updateMetricsFile({ fs: nodeFs, path: metricsFile }, 'verify', outcome, restorable);
   };
   const shortfalls: Shortfall[] = [];
   try {

@@ -19,11 +19,19 @@ import { hasKubernetesData, objectSamples } from '../kubernetes-data.js';
 import type { BackupTarget } from '../stores/backup-location.js';
 import { asProblem, stateOf } from './check-problem.js';
 import { KnownMembers } from './known-members.js';
-import { archivesOf, type FilesOfNode, StoredFiles, storageSettingsAmong } from './stored-files.js';
+import {
+  archivesOf,
+  examineFiles,
+  type FilesOfNode,
+  StoredFiles,
+  storageSettingsAmong,
+} from './stored-files.js';
 
 /* The part of `backup verify` that concerns included files, and whether nodes would start with them. */
 
 const UNREAD_FILES = 'some could not be read for any backup';
+const NO_FILES =
+  'the backup has no files of a control-plane node, such as its certificates and keys, or the token of k3s; back up with --include-control-plane';
 
 export interface FileCheckOptions {
   readonly keys?: DecryptionKeys | undefined;
@@ -151,6 +159,29 @@ export async function* checkNodes(
   else for (const { atRest, archive } of included) yield* resultOf(atRest, name, archive.node);
 }
 
+/**
+ * Like {@link checkNodes}, for the complete files that this node has just stored with a new backup.
+ * @param own undefined if the backup includes no files
+ */
+export async function checkNewFiles(
+  name: string,
+  own: Pick<FilesOfNode, 'archive' | 'tree'> | undefined,
+  drilled: DrilledState,
+  onLimitation: (note: string) => void,
+): Promise<FileCheck[]> {
+  const { samples, isKubernetes } = drilled;
+  if (!isKubernetes && !own?.archive.isControlPlane) return [];
+  if (own === undefined) {
+    for (const note of [...untriedKeyNotes(tryAtRestKeys(samples, [])), NO_FILES])
+      onLimitation(note);
+    return [];
+  }
+  const files = await examineFiles({ ...own, isComplete: true, warnings: [] }, samples);
+  const start = startOf(name, files, drilled);
+  for (const note of untriedKeyNotes(files.atRest)) onLimitation(note);
+  return [...(start ? [start] : []), ...resultOf(files.atRest, name, own.archive.node)];
+}
+
 /** Returns undefined for complete files that are not those of a control plane. */
 function startOf(
   name: string,
@@ -219,7 +250,7 @@ function* limitations(
 ): Generator<string> {
   if (stored === undefined || included.length === 0) {
     yield* untriedKeyNotes(tryAtRestKeys(samples, []));
-    yield 'the backup has no files of a control-plane node, such as its certificates and keys, or the token of k3s; back up with --include-control-plane';
+    yield NO_FILES;
     return;
   }
   for (const { archive, atRest } of included) {

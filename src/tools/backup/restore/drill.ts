@@ -56,6 +56,7 @@ export async function drillSnapshot(
   facts: SnapshotFacts,
   dataDirectory: string,
   start: StartMember,
+  signal?: AbortSignal,
 ): Promise<void> {
   const cluster = planCluster({
     name: NAME,
@@ -77,14 +78,20 @@ export async function drillSnapshot(
       skipsHashCheck: isChanged,
       bumpRevision: 0n,
       initialMemoryMapBytes: 0n,
+      signal,
     });
     const member = await start(dataDirectory, MEMBER_FLAGS);
+    const endCalls = (): void => member.client.close();
+    signal?.addEventListener('abort', endCalls);
     try {
+      signal?.throwIfAborted();
       await useMember(member, facts);
     } finally {
+      signal?.removeEventListener('abort', endCalls);
       await member.stop();
     }
   } catch (error) {
+    signal?.throwIfAborted();
     // Rethrow system errors such as a full disk, because they say nothing about the backup.
     const fault = systemErrorIn(error);
     if (fault !== undefined) throw fault;

@@ -194,12 +194,20 @@ export class StoredFiles {
       }
       isComplete = !(older instanceof Error);
     }
-    const layout = layoutIn(tree);
-    const node = layout && (await needsOf(tree, layout, archive.node));
-    const atRest = await tryKeysOn(copiedNode(tree), storageSettingsAmong(tree, node), samples);
-    const faults = node ? tokenFaults(tree, node, samples) : [];
-    return { archive, tree, isComplete, warnings, node, atRest, tokenFaults: faults };
+    return examineFiles({ archive, tree, isComplete, warnings }, samples);
   }
+}
+
+/** Finds what the files of a node need, and tries their at-rest keys on some objects. */
+export async function examineFiles(
+  files: Omit<FilesOfNode, 'node' | 'atRest' | 'tokenFaults'>,
+  samples: readonly StoredValue[],
+): Promise<FilesOfNode> {
+  const { archive, tree } = files;
+  const layout = layoutIn(tree);
+  const node = layout && (await needsOf(tree, layout, archive.node));
+  const atRest = await tryKeysOn(copiedNode(tree), storageSettingsAmong(tree, node), samples);
+  return { ...files, node, atRest, tokenFaults: node ? tokenFaults(tree, node, samples) : [] };
 }
 
 /**

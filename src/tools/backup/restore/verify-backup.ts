@@ -134,7 +134,7 @@ export async function recordDrillFailure(
 }
 
 /** Merges a new result into the earlier ones. Only the fields that the new check covers change. */
-function verificationAfter(
+export function verificationAfter(
   before: Verification,
   { damage, changesDamage, isDrilled, durationMillis }: CheckResult,
   now: string,

@@ -1,9 +1,9 @@
 import { nounFor } from '../../../base/counted.js';
 import { DAY, lengthText } from '../../../base/period.js';
-import { isDoubtful, withoutDoubtful } from '../doubt.js';
+import { isDoubtful } from '../doubt.js';
 import { archivesIn } from '../included/archive-name.js';
 import type { Inventory } from '../inventory.js';
-import { type Manifest, problemOf, type Verification } from '../manifest.js';
+import { drillFailureOf, type Manifest, problemOf, type Verification } from '../manifest.js';
 import { type Chain, completeMillis } from '../segments/chain.js';
 import { hasTag } from '../tags.js';
 import { clustersOf } from '../timelines/clusters.js';
@@ -107,6 +107,11 @@ function lastChecked(manifests: readonly Manifest[]): ReadonlyMap<Manifest | und
     [lastWith((each) => each.verifiedAt), 'it is the last that passed a check'],
     [
       lastWith((each) => each.drilledAt && !each.drill_failure),
+      'it is the last that passed a drill before its encryption',
+    ],
+    // Later backups may be for a public key whose private key nobody has.
+    [
+      lastWith((each) => each.drilledAt && !each.drill_failure && !each.before_encryption),
       'it is the last that passed a drill',
     ],
   ]);
@@ -155,13 +160,24 @@ export function judgeBackups(
   made?: Manifest,
 ): Decision[] {
   return withoutDisplacing(inventory, (some) =>
-    judgeAll(some, retention, some === inventory || made?.doubt === undefined ? made : undefined),
+    judgeAll(
+      some,
+      retention,
+      some === inventory || !(made && isSuspect({ manifest: made })) ? made : undefined,
+    ),
   );
 }
 
+/** Whether a backup is doubtful, or has failed a drill although it is not damaged. */
+function isSuspect({ manifest }: { readonly manifest: Manifest | Error }): boolean {
+  if (manifest instanceof Error) return false;
+  const hasFailed = problemOf(manifest) === undefined && drillFailureOf(manifest) !== undefined;
+  return hasFailed || isDoubtful({ manifest });
+}
+
 /**
- * Judges a store twice, the second time as if its doubtful backups did not exist, and keeps what
- * either keeps. So doubtful backups displace no others, and still expire instead of filling the store.
+ * Judges a store twice, the second time as if its suspect backups did not exist, and keeps what
+ * either keeps. So suspect backups displace no others, and still expire instead of filling the store.
  */
 function withoutDisplacing<Store extends Backups>(
   inventory: Store,
@@ -169,8 +185,12 @@ function withoutDisplacing<Store extends Backups>(
 ): Decision[] {
   const { entries, chains } = inventory;
   const decisions = judge(inventory);
-  if (!chains.some(isDoubtful)) return decisions;
-  const rest = { ...inventory, entries: withoutDoubtful(entries), chains: withoutDoubtful(chains) };
+  if (!chains.some(isSuspect)) return decisions;
+  const rest = {
+    ...inventory,
+    entries: entries.filter((entry) => !isSuspect(entry)),
+    chains: chains.filter((chain) => !isSuspect(chain)),
+  };
   const second = new Map(judge(rest).map((decision) => [decision.name, decision]));
   return decisions.map((decision) => {
     const other = second.get(decision.name) ?? decision;

@@ -26,8 +26,7 @@ const PIECE_BYTES = 12;
 /** Without a name and a time, as Node.js writes it. */
 const GZIP_HEADER = Buffer.from('1f8b080000000000', 'hex');
 const GZIP_HEADER_BYTES = 10;
-/** With the byte that etcdkit's frames have next: a checksum, and a size of any length. */
-const ZSTD_HEADER = /\x28\xb5\x2f\xfd[\x04\x24\x44\x64\x84\xa4]/g;
+const ZSTD_HEADER = /\x28\xb5\x2f\xfd/g;
 const BLOCK = Buffer.alloc(64 * 1024);
 const ZEROS = Buffer.alloc(BLOCK.length);
 

@@ -4,8 +4,9 @@ import { onTestFinished, vi } from 'vitest';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { Client } from '../../../../src/client/client.js';
 import { ChangeTimes } from '../../../../src/tools/backup/following/change-times.js';
-import type { FollowerEvent } from '../../../../src/tools/backup/following/follower-options.js';
+
 import {
+  type FollowEvent,
   type FollowJob,
   followBackups,
 } from '../../../../src/tools/backup/making/follow-backups.js';
@@ -40,7 +41,7 @@ export class Followers {
   readonly clock = new ManualClock(Date.now());
   readonly running = new Set<Running>();
   readonly problems: string[] = [];
-  readonly events: FollowerEvent[] = [];
+  readonly events: FollowEvent[] = [];
   /** While the store is `down` it refuses all requests, and while it is `stalled` they wait. */
   storeState: 'up' | 'down' | 'stalled' = 'up';
   readonly #location: string;

@@ -1,19 +1,19 @@
 /*
- * The program of the thread that makes a backup. On the main thread, the checks and the compression
- * would delay requests.
+ * The program of the thread that makes a backup. On the main thread, the checks, the compression
+ * and the drill would delay requests.
  */
 
 import { parentPort, workerData } from 'node:worker_threads';
-import { offerNativeCrc32c } from '../../base/crc32c.js';
-import { failureText } from '../../base/platform/files/file-error-text.js';
-import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
-import { makeDueBackup } from '../../tools/backup/making/due-backup.js';
-import type { SnapshotPart } from '../../tools/files/snapshots/snapshot-source.js';
+import { offerNativeCrc32c } from '../base/crc32c.js';
+import { failureText } from '../base/platform/files/file-error-text.js';
+import { loadNativeCrc32c } from '../base/platform/process/native-crc32c.js';
+import { makeDueBackup } from '../tools/backup/making/due-backup.js';
+import type { SnapshotPart } from '../tools/files/snapshots/snapshot-source.js';
 import type {
   BackupThreadAnswer,
   BackupThreadMessage,
   BackupThreadSettings,
-} from './thread-messages.js';
+} from './backup/thread-messages.js';
 
 const tell = (message: BackupThreadMessage): void => parentPort?.postMessage(message);
 const aborted = new AbortController();
@@ -45,6 +45,10 @@ makeDueBackup({
   due,
   source: { ...facts, snapshot },
   signal: aborted.signal,
+  async startMember(directory, flags) {
+    const { startPrivateServer } = await import('./private-server.js');
+    return startPrivateServer(directory, flags);
+  },
   report: (report) => tell({ kind: 'report', report }),
 }).then(
   () => tell({ kind: 'done' }),
