@@ -81,15 +81,20 @@ groups:
         annotations:
           summary: "The cluster {{ $labels.job }} seems to have lost its data; etcdkit backup verify --drill says what to do"
       - alert: EtcdBackupDrillFailed
+        # The drills of new backups need no key, and must not hide a failure of those that use it.
         expr: >-
           max by (job) (etcdkit_backup_drill_last_timestamp_seconds)
           > max by (job) (etcdkit_backup_drill_last_success_timestamp_seconds)
+          or max by (job) (etcdkit_backup_verify_last_timestamp_seconds)
+          > max by (job) (etcdkit_backup_verify_last_success_timestamp_seconds)
         labels:
           severity: warning
         annotations:
           summary: "The last drill of a backup of {{ $labels.job }} failed"
       - alert: EtcdBackupNotProven
-        expr: time() - max by (job) (last_over_time(etcdkit_backup_drill_last_success_timestamp_seconds[14d])) > 8 * 86400
+        expr: >-
+          time() - max by (job) (last_over_time(etcdkit_backup_verify_last_success_timestamp_seconds[14d])) > 8 * 86400
+          or time() - max by (job) (last_over_time(etcdkit_backup_drill_last_success_timestamp_seconds[14d])) > 8 * 86400
         labels:
           severity: warning
         annotations:

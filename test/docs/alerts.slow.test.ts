@@ -89,6 +89,7 @@ async function recordRuns(root: string) {
       backupFirstFailure: await run(BackupRun, 'new-cron.prom', `--to=${store}`, ...down),
       drill: onlyDrill(await run(BackupVerify, 'cron.prom', store, '--drill')),
       drillFailure: await run(BackupVerify, 'cron.prom', join(root, 'none'), '--drill'),
+      drilledBackup: await run(BackupRun, 'nightly.prom', `--to=${store}`, '--drill', ...up),
       emptied: await backUpEmptied((...argv) =>
         run(BackupRun, 'emptied.prom', `--to=${root}/emptied`, ...argv),
       ),
@@ -142,7 +143,7 @@ async function backUpEmptied(backUp: (...argv: string[]) => Promise<MetricsChang
 
 /** A drill also writes the ends of the window, which depend on the store and not on its own time. */
 function onlyDrill({ values, endedAt }: MetricsChange): MetricsChange {
-  return { values: new Map([...values].filter(([name]) => name.includes('_drill_'))), endedAt };
+  return { values: new Map([...values].filter(([name]) => /_(drill|verify)_/.test(name))), endedAt };
 }
 
 const hourly = (until?: number): Runs => ({ change: did.backup, every: HOUR, until });
@@ -314,6 +315,14 @@ const STORIES: Story[] = [
     'a drill that fails once',
     () => [{ runs: [hourly(), drills(), { change: did.drillFailure, from: 12 * HOUR }] }],
     [[13 * HOUR, 'DrillFailed'], [25 * HOUR]],
+  ],
+  [
+    'backups that pass their own drills, while those with the key fail and then stop',
+    () => [
+      { runs: [{ change: did.drilledBackup, every: HOUR }] },
+      { runs: [drills(DAY), { change: did.drillFailure, from: 12 * HOUR }] },
+    ],
+    [[11 * HOUR], [14 * HOUR, 'DrillFailed'], [9 * DAY, 'DrillFailed', 'NotProven']],
   ],
 ];
 
