@@ -31,12 +31,15 @@ const SAVE_AND_PACK =
 const UNPACK_AND_RESTORE =
   'zstd -qd s.db.zst -o out/s && etcdutl snapshot restore out/s --data-dir out/d';
 
+/** For a backup, its restore, and the restore of a plain `.zst`: half the time of etcd's tools. */
+const BACKUP_TARGETS = [0.5, 0.5] as const;
+
 const JOBS: readonly Job[] = [
   {
     title: 'backup run, zstd',
     ours: 'etcdkit backup run --to out',
     etcd: SAVE_AND_PACK,
-    targets: [1, 0.7],
+    targets: BACKUP_TARGETS,
   },
   {
     title: 'backup run, gzip (etcd: zstd)',
@@ -47,7 +50,7 @@ const JOBS: readonly Job[] = [
     title: 'backup restore, zstd',
     ours: 'etcdkit backup restore zstd --data-dir out/d',
     etcd: UNPACK_AND_RESTORE,
-    targets: [1.2, 0.9],
+    targets: BACKUP_TARGETS,
   },
   {
     title: 'backup restore, gzip (etcd: zstd)',
@@ -58,7 +61,7 @@ const JOBS: readonly Job[] = [
     title: 'snapshot restore of a .zst',
     ours: 'etcdkit snapshot restore s.db.zst --data-dir out/d',
     etcd: UNPACK_AND_RESTORE,
-    targets: [1.2, 0.9],
+    targets: BACKUP_TARGETS,
   },
   {
     title: 'snapshot restore',

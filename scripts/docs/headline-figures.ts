@@ -9,7 +9,7 @@ interface Headline {
   readonly row: RegExp;
 }
 
-/** The everyday jobs at 200 MB and the server, including those where etcdkit is slower. */
+/** The everyday jobs at 275 MiB and the server, including those where etcdkit is slower. */
 const HEADLINES: readonly Headline[] = [
   { title: 'make a checked backup', from: 'everyday', row: /^\| backup run, zstd \|/m },
   { title: 'restore that backup', from: 'everyday', row: /^\| backup restore, zstd \|/m },

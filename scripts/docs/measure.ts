@@ -21,7 +21,7 @@ interface Table {
 
 /** The tables of the page, by the names in its comments. */
 const TABLES: Readonly<Record<string, Table>> = {
-  everyday: { args: '--only everyday --runs 3 --megabytes 200', without: /memory/ },
+  everyday: { args: '--only everyday --runs 3 --megabytes 280', without: /memory/ },
   'everyday-large': { args: '--only everyday --runs 3 --megabytes 2000' },
   questions: { args: '--only questions --runs 3', without: /memory/ },
   footprint: {

@@ -143,7 +143,10 @@ async function backUpEmptied(backUp: (...argv: string[]) => Promise<MetricsChang
 
 /** A drill also writes the ends of the window, which depend on the store and not on its own time. */
 function onlyDrill({ values, endedAt }: MetricsChange): MetricsChange {
-  return { values: new Map([...values].filter(([name]) => /_(drill|verify)_/.test(name))), endedAt };
+  return {
+    values: new Map([...values].filter(([name]) => /_(drill|verify)_/.test(name))),
+    endedAt,
+  };
 }
 
 const hourly = (until?: number): Runs => ({ change: did.backup, every: HOUR, until });

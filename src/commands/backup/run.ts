@@ -159,7 +159,14 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       return requireRetention();
     }
     await this.withSession(async (session) => {
-      const origin = { open: () => chooseSource(session), close: () => session.close() };
+      const open = async (): ReturnType<typeof chooseSource> => {
+        const source = await chooseSource(session);
+        // A snapshot is so many buffers that V8 would collect its whole heap again and again. The
+        // tuning comes this late because code that is loaded after it is not cached.
+        if (schedule === undefined) await this.invocation.tuneForLongRun?.();
+        return source;
+      };
+      const origin = { open, close: () => session.close() };
       if (flags.to === STDOUT) {
         await streamBackup(settings, {
           openMember: origin.open,

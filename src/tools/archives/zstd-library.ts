@@ -5,17 +5,37 @@ import { constants, createZstdDecompress, zstdCompress, zstdDecompress } from 'n
 
 /** The fastest of the usual levels. Level 3 takes a third more time. */
 const LEVEL = 1;
+/** A block of a backup fits into this window. With a smaller one, zstd takes a slower path. */
+const WINDOW_BITS = 20;
 const OUTPUT_BYTES = 1024 * 1024;
 
 /** Compresses a block to a frame that ends with a checksum. */
-export function compressFrame(block: Uint8Array): Promise<Uint8Array> {
-  const params = { [constants.ZSTD_c_compressionLevel]: LEVEL, [constants.ZSTD_c_checksumFlag]: 1 };
-  return promisify(zstdCompress)(block, { params, chunkSize: OUTPUT_BYTES / 4 });
+export async function compressFrame(block: Uint8Array): Promise<Uint8Array> {
+  const params = {
+    [constants.ZSTD_c_compressionLevel]: LEVEL,
+    [constants.ZSTD_c_checksumFlag]: 1,
+    [constants.ZSTD_c_windowLog]: WINDOW_BITS,
+  };
+  // A frame that states its size is decompressed straight into the output, without a window.
+  const options = { params, pledgedSrcSize: block.length, chunkSize: OUTPUT_BYTES / 4 };
+  return released(await promisify(zstdCompress)(block, options), options.chunkSize);
 }
 
 /** @throws Error if the frame is damaged */
-export function decompressFrame(frame: Uint8Array): Promise<Uint8Array> {
-  return promisify(zstdDecompress)(frame, { chunkSize: OUTPUT_BYTES + 1024 });
+export async function decompressFrame(frame: Uint8Array): Promise<Uint8Array> {
+  const chunkSize = OUTPUT_BYTES + 1024;
+  return released(await promisify(zstdDecompress)(frame, { chunkSize }), chunkSize);
+}
+
+/**
+ * Takes the memory of a result away from the stream that has made it, without a copy. Only a
+ * collection of the whole heap frees a stream, and with a megabyte in each, V8 would spend a third of
+ * the CPU time on those.
+ */
+function released(result: Buffer, chunkSize: number): Buffer {
+  const { buffer, byteOffset, length } = result;
+  if (!(buffer instanceof ArrayBuffer) || buffer.byteLength !== chunkSize) return result;
+  return Buffer.from(buffer.transfer(), byteOffset, length);
 }
 
 /** Decompresses one frame in parts. Wait for each call before the next. */
