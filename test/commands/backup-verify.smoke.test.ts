@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { gunzipSync } from 'node:zlib';
+import { zstdDecompressSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import BackupRun from '../../src/commands/backup/run.js';
@@ -87,7 +87,7 @@ it('checks a snapshot without a manifest, compressed or not', async () => {
   const directory = await backUp();
   const [file = '', manifest = ''] = await readdir(directory);
   await rm(join(directory, manifest));
-  await writeFile(join(directory, 'plain.db'), gunzipSync(await readFile(join(directory, file))));
+  await writeFile(join(directory, 'plain.db'), zstdDecompressSync(await readFile(join(directory, file))));
   for (const name of [file, 'plain.db']) {
     const { stdout } = await runCommand(BackupVerify, [join(directory, name), '--drill']);
     expect(stdout).toMatch(/: sound, restored and used \(revision 52, 21 keys\)\n$/);

@@ -11,7 +11,6 @@ import { parseRetention } from '../../src/tools/backup/retention/policy.js';
 import { listed } from '../commands/backup-scene.js';
 import { controlPlane, put } from '../commands/recovery/node.js';
 import { isolateFromAws } from '../support/aws-isolation.js';
-import { S3_KEYS } from '../support/s3-server.js';
 import { stopCommands } from '../support/stop-commands.js';
 import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
@@ -20,7 +19,7 @@ import { snapshotImage, sourceOf } from '../tools/backup/support.js';
 import { bboltImage, keyRow } from '../tools/files/support.js';
 import { expectRefusal, run, succeed } from './support.js';
 
-isolateFromAws(S3_KEYS);
+isolateFromAws({ AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' });
 
 const KEY_NOTE = 'Only "backup verify --drill" with the decryption key proves';
 

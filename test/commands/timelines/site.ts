@@ -155,7 +155,7 @@ export class Site {
       store: await openStore(this.store),
       clock: nodeClock,
       keys: this.#recipient ? { recipients: [this.#recipient] } : undefined,
-      compression: 'gzip',
+      compression: 'zstd',
       retention: undefined,
       environment: { XDG_STATE_HOME: this.home },
       connect: () => ({ source: () => memberSource(client, () => ({})), close() {} }),

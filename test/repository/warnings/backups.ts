@@ -5,6 +5,7 @@ export const BACKUP_WARNINGS: Record<string, string[]> = {
   ],
   'cli/backup/run-report.ts': [
     'prints the warnings of make-backup.ts, each about a backup that is stored whole: an endpoint was passed over; the earlier backups cannot be listed, are dated later, have another key or another history; tagged or locked ones stay; changes expire after the default of a day; imported data is older than the files; the metrics of a run that fails anyway are not written',
+    'the notes of a drill that backup verify gives too: what a restore needs beside the backup, and what no drill can check. What would stop a restore is a shortfall',
   ],
   'cli/backup/store-arguments.ts': ['prints the warnings of operations, which are judged there'],
   'commands/backup/prune.ts': [
