@@ -87,7 +87,10 @@ it('checks a snapshot without a manifest, compressed or not', async () => {
   const directory = await backUp();
   const [file = '', manifest = ''] = await readdir(directory);
   await rm(join(directory, manifest));
-  await writeFile(join(directory, 'plain.db'), zstdDecompressSync(await readFile(join(directory, file))));
+  await writeFile(
+    join(directory, 'plain.db'),
+    zstdDecompressSync(await readFile(join(directory, file))),
+  );
   for (const name of [file, 'plain.db']) {
     const { stdout } = await runCommand(BackupVerify, [join(directory, name), '--drill']);
     expect(stdout).toMatch(/: sound, restored and used \(revision 52, 21 keys\)\n$/);

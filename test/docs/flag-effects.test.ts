@@ -90,7 +90,10 @@ const KIND_VALUES = new Map<unknown, string>([
 /** Returns a valid, non-default value for the flag. */
 function otherValue({ name, kind, defaultText, valueType }: FlagSpec): string {
   if (kind === 'bool') return defaultText === 'true' ? 'false' : 'true';
-  const ofType = valueType?.values?.at(-1) ?? KIND_VALUES.get(valueType) ?? KIND_VALUES.get(kind);
+  const ofType =
+    valueType?.values?.findLast((value) => value !== defaultText) ??
+    KIND_VALUES.get(valueType) ??
+    KIND_VALUES.get(kind);
   return VALUES[name] ?? ofType ?? '7';
 }
 
