@@ -162,7 +162,9 @@ export class TestSettings {
       flags.parse(this.#request.flags ?? []);
     } catch (error) {
       if (!(error instanceof GoHelpRequested)) throw error;
-      throw new Error('--help starts no server; "etcdkit serve --help" lists the flags');
+      throw new Error(
+        '--help starts no server; "etcdkit serve --help" or "etcd --help" lists the flags',
+      );
     }
     if (flags.get('version')) throw new Error('--version starts no server');
     if (flags.get('config-file') !== '') {
