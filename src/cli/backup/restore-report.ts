@@ -14,6 +14,8 @@ interface RestoreReport extends RestoredBackup {
   readonly format: RestoreFormat;
   /** Whether all members of the cluster were restored. */
   readonly isWholeCluster: boolean;
+  /** Whether the peer URLs come from the flags, and so may be new. */
+  readonly hasGivenAddresses: boolean;
   /** The snapshot file that was written instead of data directories. */
   readonly snapshot?: string | undefined;
 }
@@ -43,15 +45,16 @@ export function reportText(report: RestoreReport): string {
 function startSteps(report: RestoreReport): string[] {
   const { members, isWholeCluster, isForKubernetes } = report;
   if (members.length > 0 && isForKubernetes) return kubernetesSteps(report);
-  if (members.length === 0 || !isWholeCluster) return [];
-  return ['Stop all members of the old cluster.', ...memberSteps(report)];
+  if (members.length === 0 || !(isWholeCluster || report.hasGivenAddresses)) return [];
+  const others = isWholeCluster ? [] : ['Restore any other members from the same backup.'];
+  return ['Stop all members of the old cluster.', ...others, ...memberSteps(report)];
 }
 
 /**
  * Returns the steps that start the restored members. A member that starts with its old name and
  * addresses would listen where the others do not look for it.
  */
-function memberSteps({ members, format: program }: RestoreReport): string[] {
+function memberSteps({ members, alarms, format: program }: RestoreReport): string[] {
   const commands = members.map(({ name, directory: path, walDirectory, ...cluster }) =>
     startCommand(
       { path, program, walDirectory },
@@ -65,7 +68,8 @@ function memberSteps({ members, format: program }: RestoreReport): string[] {
       'Start all members. Change --data-dir to where you have moved the directory, and add the flags for clients and TLS that fit each host:',
       ...commands,
     ].join('\n     '),
-    'Wait until `etcdctl endpoint health --cluster` succeeds.',
+    ...(alarms.length === 0 ? [] : ['Heed the warning above, and run `etcdctl alarm disarm`.']),
+    'Wait until `etcdctl endpoint health --cluster` succeeds. With authentication, add --user.',
   ];
 }
 

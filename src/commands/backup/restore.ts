@@ -130,8 +130,14 @@ export default class BackupRestore extends RestoreCommand {
       return this.write(`${isJson(this.format) ? JSON.stringify({ members: [] }) : text}\n`);
     }
     const isForKubernetes = request.isForKubernetes || result.bumpRevision !== options.bumpRevision;
-    const isWholeCluster = flags['all-members'];
-    const report = { ...result, snapshot, isForKubernetes, isWholeCluster, format: options.format };
+    const report = {
+      ...result,
+      snapshot,
+      isForKubernetes,
+      isWholeCluster: flags['all-members'],
+      hasGivenAddresses: input.given.has('initial-cluster'),
+      format: options.format,
+    };
     const text = isJson(this.format) ? reportJson(report) : reportText(report);
     if (output?.isStdout) terminal.error(text);
     else await this.write(text);
