@@ -102,7 +102,7 @@ describe('a drill with only a public key', () => {
 
 describe.skipIf(IS_WINDOWS)('a backup whose node could not read its Secrets', () => {
   it('is kept and marked, displaces no other, and fails until the node is repaired', async () => {
-    const { backup, withFiles, store, node, secret, metric, names } = await scene();
+    const { backup, withFiles, root, store, key, node, secret, metric, names } = await scene();
     const nightly = `${backup} ${withFiles} --keep-last=1`;
     await secret('db', 'key1');
     expect(await succeed(nightly)).toContain('cp1 has the files to start');
@@ -116,6 +116,8 @@ describe.skipIf(IS_WINDOWS)('a backup whose node could not read its Secrets', ()
     expect(failed.exitCode).toBe(1);
     expect([metric('last_succeeded'), metric('drill_last_succeeded')]).toEqual([0, 0]);
     expect(await succeed(`backup list ${store}`)).toContain('drill failed');
+    const restore = `backup restore ${store} ${key.read} --to-snapshot=${join(root, 'restored')}`;
+    expect((await run(restore)).stderr).toMatch(/the last drill of \S+ failed: .*key1/);
     await succeed(`backup prune ${store} --keep-last=2`);
     expect(await names()).toEqual([...good, expect.any(String)]);
 

@@ -21,8 +21,11 @@ export function drillShortfalls(
 ): Shortfall[] {
   if (drill === undefined) return [];
   const last = lastDrillOf(backup);
-  if (last === undefined)
-    return [{ kind: 'unchecked', text: `the backup ${backup.name} was not drilled` }];
+  if (last === undefined) {
+    // The last backup of a follower that is told to stop, or one that another job has made.
+    const text = `the backup ${backup.name} is stored, but was not drilled`;
+    return [{ kind: 'unchecked', text, hint: '"backup verify --drill" tests it.' }];
+  }
   if (last.reason === undefined) return [];
   const reason = last.reason.replace(/^the drill failed: /, '');
   const text = `the drill of the backup ${backup.name} failed: ${reason}`;

@@ -8,7 +8,7 @@ import { isLostFile } from '../backup-error.js';
 import { doubtText, isDoubtful } from '../doubt.js';
 import type { KeyTrial } from '../encryption/key-ids.js';
 import { clockWarning, type Inventory } from '../inventory.js';
-import { keyText } from '../manifest.js';
+import { drillFailureOf, keyText } from '../manifest.js';
 import { plansFor, type RecoveryPlan } from '../rebuilding/recovery-plan.js';
 import { type Chain, furthestOf, revisionFlags } from '../segments/chain.js';
 import { coveredTimes } from '../spans.js';
@@ -37,6 +37,8 @@ export function* choiceWarnings(choice: Choice): Generator<string> {
   const { chosen, state, isNamed } = choice;
   // Only a backup that the user has named can be doubtful here.
   if (isDoubtful(chosen)) yield doubtText(chosen.manifest);
+  const failure = drillFailureOf(chosen.manifest);
+  if (failure !== undefined) yield `the last drill of ${chosen.manifest.name} failed: ${failure}`;
   if (isNamed) yield* namedFileWarnings(choice);
   else if (state.timeline === undefined && state.revision === undefined)
     yield* timeWarnings(choice);
