@@ -79,6 +79,8 @@ export async function mapInParallel<Item, Result>(
   return results;
 }
 
-export async function* oneByOne<Item>(items: Iterable<Item>): AsyncGenerator<Item> {
+export async function* oneByOne<Item>(
+  items: Iterable<Item> | AsyncIterable<Item>,
+): AsyncGenerator<Item> {
   yield* items;
 }

@@ -1,7 +1,8 @@
-import { readdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { Encrypter, generateIdentity, identityToRecipient } from 'age-encryption';
+import { create as createTar } from 'tar';
 import { describe, expect, it } from 'vitest';
 import { HOUR } from '../../src/base/period.js';
 import { startCluster, startEtcd, type TestCluster, type TestEtcd } from '../../src/testing.js';
@@ -45,7 +46,7 @@ async function scene(starting: Promise<TestEtcd | TestCluster> = startEtcd(), ex
     const lease = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: {}, spec };
     return client.put('/registry/leases/kube-system/kube-scheduler', JSON.stringify(lease));
   };
-  return { etcd, folder, write, snapshotWith, heartbeat };
+  return { etcd, client, folder, write, snapshotWith, heartbeat };
 }
 
 describe("a folder of other tools' snapshots", () => {
@@ -180,10 +181,112 @@ describe("a folder of other tools' snapshots", () => {
           ? { stdout: 'after\n', exitCode: 0 }
           : {
               stdout: '',
-              stderr: expect.stringContaining('are of different histories'),
+              stderr: expect.stringContaining('a restore may lie between'),
               exitCode: 1,
             },
       );
+    },
+  );
+
+  it.each([
+    ['refuses if a compaction has erased', true, 1],
+    ['goes on if the contents have', false, 0],
+  ])(
+    '%s the proof that a later file with a lower revision is an old copy',
+    async (_, isCompacted, exitCode) => {
+      const { etcd, client, folder, write, snapshotWith } = await scene();
+      const older = await snapshotWith('older');
+      for (const text of ['x', 'y', 'z']) await client.put('a', text);
+      if (isCompacted) await etcd.fault('compact');
+      write('monday.db', await snapshotWith('monday'), 48);
+      // A cluster that was restored on Tuesday could have made the same file.
+      write('tuesday.db', older, 24);
+      expect(await value(folder)).toMatchObject({
+        stdout: isCompacted ? '' : 'monday\n',
+        exitCode,
+      });
+    },
+  );
+
+  it("is not taken for a data directory because of a member's copied database", async () => {
+    const { folder, write, snapshotWith } = await scene();
+    write('db', (await snapshotWith('copy')).subarray(0, -32), 2);
+    expect((await value(folder)).stdout).toBe('copy\n');
+    write('later.db', await snapshotWith('later'), 1);
+    expect((await value(folder)).stdout).toBe('later\n');
+    // In a member's snap directory, other databases are leftovers.
+    write('0000000000000002-0000000000000010.snap', 'the membership');
+    expect((await value(folder)).stdout).toBe('copy\n');
+  });
+
+  it.each(['nightly.tar.gz', 'nightly'])(
+    'does not pass over a newer snapshot inside of %s',
+    async (name) => {
+      const { folder, write, snapshotWith } = await scene();
+      write('1.db', await snapshotWith('1'), 2);
+      const cwd = name === 'nightly' ? join(folder, name) : await tempDir();
+      mkdirSync(cwd, { recursive: true });
+      const add = async (file: string, bytes: Uint8Array | string) => {
+        writeFileSync(join(cwd, file), bytes);
+        if (name !== 'nightly')
+          await createTar({ cwd, file: join(folder, name), gzip: true }, readdirSync(cwd));
+      };
+      await add('admin.conf', 'no snapshot');
+      expect(await value(folder)).toMatchObject({ stdout: '1\n', exitCode: 0 });
+      await add('etcd', await snapshotWith('2'));
+      const refused = await value(folder);
+      expect(refused).toMatchObject({ stdout: '', stderr: expect.stringContaining(name) });
+      expect(refused.exitCode).not.toBe(0);
+      expect(
+        await run('backup', 'run', `--from=${folder}`, `--to=${await tempDir()}`),
+      ).toMatchObject({
+        stderr: expect.stringContaining(`${name} is not stored`),
+        exitCode: 7,
+      });
+    },
+  );
+
+  it('knows the empty file of a failed job by the day in its name', async () => {
+    const { folder, write, snapshotWith } = await scene();
+    write('backup-Mon.gz', gzipSync(await snapshotWith('1')), 24);
+    write('backup-done', '');
+    expect((await value(folder)).exitCode).toBe(0);
+    write('backup-Tue.gz', gzipSync(''));
+    expect(await value(folder)).toMatchObject({
+      stderr: expect.stringContaining('backup-Tue.gz'),
+      exitCode: 1,
+    });
+  });
+
+  it('is not made its own store', async () => {
+    const { folder, write, snapshotWith } = await scene();
+    write('1.db', await snapshotWith('1'));
+    const link = join(await tempDir(), 'link');
+    symlinkSync(folder, link, 'junction');
+    expect((await run('backup', 'run', `--from=${folder}`, `--to=${link}`)).exitCode).toBe(128);
+    expect(readdirSync(folder)).toEqual(['1.db']);
+    expect((await run('backup', 'run', `--from=${folder}`, `--to=${link}/store`)).exitCode).toBe(0);
+    expect((await value(folder)).stdout).toBe('1\n');
+  });
+
+  it.each([true, false])(
+    "does not state a file's time as that of its snapshot (heartbeats: %s)",
+    async (hasHeartbeats) => {
+      const starting = startEtcd();
+      const { client, folder, write, snapshotWith, heartbeat } = await scene(starting);
+      if (hasHeartbeats) await heartbeat(2);
+      write('1.db', await snapshotWith('1'), 2);
+      await client.delete('a');
+      const { stderr } = await run('backup', 'list', folder);
+      expect(stderr.includes('may be older')).toBe(!hasHeartbeats);
+      const plan = await run(
+        'undelete',
+        'a',
+        `--from=${folder}`,
+        '--dry-run',
+        `--endpoints=${(await starting).endpoint}`,
+      );
+      expect(plan.stdout + plan.stderr).toContain(hasHeartbeats ? 'made 2' : 'made at least 2');
     },
   );
 

@@ -152,10 +152,14 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       }
       if (takenAt !== undefined) throw badArguments('--taken-at dates one file, not a folder');
       const { importFolder } = await import('../../tools/backup/folders/folder-import.js');
-      await importFolder(flags.from, { onProgress }, (path, modifiedMillis) => {
-        const origin = new SnapshotInput(path, { modifiedMillis }, { onProgress });
-        return backUp(settings, { ...caller, origin });
-      }).catch(failBackup);
+      await importFolder(
+        { folder: flags.from, to: flags.to },
+        { onProgress },
+        (path, modifiedMillis) => {
+          const origin = new SnapshotInput(path, { modifiedMillis }, { onProgress });
+          return backUp(settings, { ...caller, origin });
+        },
+      ).catch(failBackup);
       return requireRetention();
     }
     await this.withSession(async (session) => {

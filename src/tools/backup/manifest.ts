@@ -175,6 +175,14 @@ export interface ImportFacts {
   readonly is_id_derived?: true | undefined;
 }
 
+/** These dates only say that a snapshot is not newer. */
+export const UPPER_BOUNDS: readonly ImportFacts['dated_by'][] = ['file-time', 'arrival'];
+
+/** Whether a snapshot may be any amount older than the date of its backup. */
+export function mayBeOlder({ imported }: Manifest): boolean {
+  return imported !== undefined && UPPER_BOUNDS.includes(imported.dated_by);
+}
+
 /** A manifest cannot be used. */
 export class ManifestError extends Error {
   override readonly name = 'ManifestError';

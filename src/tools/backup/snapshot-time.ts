@@ -3,7 +3,7 @@ import { keyOf, valueBytesOf } from '../../protocol/proto/hot/key-value.js';
 import { mainRevisionOf } from '../../storage/mvcc/revision-key.js';
 import { LeaseClocks } from '../decoding/lease-clocks.js';
 import { rowsAtEnd } from './kubernetes-data.js';
-import type { ImportFacts, Manifest } from './manifest.js';
+import { type ImportFacts, type Manifest, UPPER_BOUNDS } from './manifest.js';
 
 /* Finds out when a snapshot file was taken. It does not say so itself, and a copy gets a new date. */
 
@@ -38,7 +38,7 @@ export async function snapshotTime(snapshot: string, clues: TimeClues): Promise<
 
 /** Whether a time only says that the snapshot is not newer. It may be any amount older. */
 export function isUpperBound({ source }: SnapshotTime): boolean {
-  return source === 'file-time' || source === 'arrival';
+  return UPPER_BOUNDS.includes(source);
 }
 
 /** Kubernetes renews its Leases every few seconds, with the time in them. */

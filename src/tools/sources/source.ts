@@ -64,6 +64,8 @@ export interface SourceBackup {
   readonly clusterId: string;
   readonly revision: number;
   readonly startMillis: number;
+  /** Whether that is only the time of another tool's file. */
+  readonly mayBeOlder?: boolean | undefined;
   /** Up to when the changes after it are stored, if that is known. */
   readonly untilMillis?: number | undefined;
 }

@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { packingOf } from '../../base/packing.js';
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
@@ -13,9 +13,12 @@ const OTHER_FILE =
   /^\.|\.(part|partial|tmp|sha\d*(sum)?|md5(sum)?|sig|json|ya?ml|log|out|err|txt|sh|crt|key|pem)([.-]\d+)?(\.gz)?$/i;
 const SNAPSHOT_NAME = /snapshot|\.(db|snap)(\.|$)/i;
 const TAR_NAME = /\.(tar|tgz)(\.|$)/i;
-/** These belong to a member, to Gardener's deltas, or to a store that has lost its full backups. */
-const OF_OTHER_DIRECTORY =
-  /^(member$|.*\.wal$|Incr-\d+-\d+-\d+|[\d-]{10}T[\d.-]{12}Z\.(?!db|snap))/;
+const OF_MEMBER = /^(member|db\.lmdb|.*\.wal|[\da-f]{16}(-[\da-f]{16})?\.snap(\.db)?)$/;
+/** Gardener's deltas, and the files of a store that has lost its full backups. */
+const OF_OTHER_STORE = /^(Incr-\d+-\d+-\d+|[\d-]{10}T[\d.-]{12}Z\.(?!db|snap))/;
+/** What `date` puts into a name: numbers, days and months. */
+const DATE_PART =
+  /\d+|(?<![a-z])(mon|tue|wed|thu|fri|sat|sun|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*/gi;
 
 /** Whether a file may be a snapshot, as far as its name tells. */
 export function mayBeSnapshot(name: string): boolean {
@@ -28,12 +31,8 @@ export function mayBeSnapshot(name: string): boolean {
  */
 export function isNamedLikeSnapshot(name: string, sound: readonly string[]): boolean {
   const pattern = (text: string): string =>
-    text.replace(/(\.(gz|zip|zst|age))+$/i, '').replace(/\d+/g, '0');
+    text.replace(/(\.(gz|zip|zst|age))+$/i, '').replace(DATE_PART, '0');
   return SNAPSHOT_NAME.test(name) || sound.some((other) => pattern(other) === pattern(name));
-}
-
-export function isNamedLikeTar(name: string): boolean {
-  return TAR_NAME.test(name);
 }
 
 /** Whether a location is a directory that has snapshots, but no backups of etcdkit. */
@@ -46,9 +45,12 @@ export async function isSnapshotFolder(location: string): Promise<boolean> {
     if (isSystemError(error)) return false;
     throw error;
   }
-  if (names.some((name) => backupOf(name) !== undefined || OF_OTHER_DIRECTORY.test(name)))
+  const isForeign = (name: string): boolean =>
+    backupOf(name) !== undefined || OF_MEMBER.test(name) || OF_OTHER_STORE.test(name);
+  if (names.some(isForeign) || (basename(resolve(location)) === 'snap' && names.includes('db')))
     return false;
-  for (const name of names.filter(mayBeSnapshot)) {
+  // A directory with nothing but `db` stands for that database.
+  for (const name of names.filter((each) => mayBeSnapshot(each) && each !== 'db')) {
     if (await beginsLikeSnapshot(join(location, name), name)) return true;
   }
   return false;
@@ -60,7 +62,7 @@ async function beginsLikeSnapshot(path: string, name: string): Promise<boolean> 
     const stat = await nodeFs.stat(path);
     if (stat === undefined || stat.isDirectory || stat.size === 0) return false;
     const head = await readBytes(nodeFs, path, DATABASE_HEAD_BYTES);
-    return packingOf(head) === undefined ? isDatabaseHead(head) : !isNamedLikeTar(name);
+    return packingOf(head) === undefined ? isDatabaseHead(head) : !TAR_NAME.test(name);
   } catch (error) {
     if (!isSystemError(error)) throw error;
     return isErrno(error, 'EACCES') && SNAPSHOT_NAME.test(name);

@@ -1,3 +1,4 @@
+import { judgeHistory } from '../../../base/history-match.js';
 import { groupedBy } from '../../../base/maps.js';
 import { MINUTE } from '../../../base/period.js';
 import { shellWord } from '../../../base/shell-word.js';
@@ -5,6 +6,7 @@ import { ToolError } from '../../../base/tool-error.js';
 import type { BackupStore } from '../../stores/store.js';
 import { chainOf } from '../segments/chain.js';
 import { isUpperBound } from '../snapshot-time.js';
+import { compareSamples } from '../timelines/row-sample.js';
 import { hasNewBump, timelinesOf } from '../timelines.js';
 import type { FolderFile, SoundFile } from './describe-files.js';
 
@@ -79,7 +81,7 @@ export function requireKnownOrder(store: BackupStore, files: readonly SoundFile[
       const both = [before, after].map(
         ({ name, manifest }) => `${shellWord(store.locate(name))} (revision ${manifest.revision})`,
       );
-      const message = `${both.join(' and ')} are of different histories, as after a restore, and nothing in them says which is later`;
+      const message = `a restore may lie between ${both.join(' and ')}, and nothing in the files says which state is the latest`;
       throw new ToolError('failed', message, {
         hint: 'name one file, or give each history a folder of its own',
       });
@@ -87,10 +89,15 @@ export function requireKnownOrder(store: BackupStore, files: readonly SoundFile[
   }
 }
 
-/** Only a restore gives a cluster more revisions than entries in its log. */
-function looksRestoredLater(one: SoundFile, other: SoundFile): boolean {
+/** Whether the file with the lower revision was written later, and need not be the copy of an older one. */
+function looksRestoredLater(lower: SoundFile, higher: SoundFile): boolean {
+  const laterMillis = lower.modifiedMillis - higher.modifiedMillis;
+  // Only a restore gives a cluster more revisions than entries in its log.
   const isRestored = ({ manifest }: SoundFile): boolean => manifest.raftIndex < manifest.revision;
-  return isRestored(one) && !isRestored(other) && one.modifiedMillis > other.modifiedMillis;
+  if (isRestored(lower) && !isRestored(higher)) return laterMillis > 0;
+  const shared = compareSamples(lower.manifest, higher.manifest);
+  const isAncestor = judgeHistory(lower.manifest.revision, shared).kind === 'same';
+  return laterMillis > SAME_COPY_MILLIS && !isAncestor;
 }
 
 /**

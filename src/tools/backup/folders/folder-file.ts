@@ -1,5 +1,5 @@
-import { join } from 'node:path';
-import { sha256Of } from '../../../base/chunks.js';
+import { basename, join } from 'node:path';
+import { oneByOne, peek, sha256Of } from '../../../base/chunks.js';
 import { packingOf } from '../../../base/packing.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { readBytes, removeIfPresent } from '../../../base/platform/files/whole-file.js';
@@ -9,11 +9,12 @@ import {
   SnapshotChecksumError,
   verifyTrailingHash,
 } from '../../../storage/snap/snapshot-checksum.js';
+import { archivedFiles } from '../../archives/archive.js';
 import { BackupDamage } from '../../archives/damage.js';
 import { DATABASE_HEAD_BYTES, isDatabaseHead } from '../../archives/database-head.js';
 import { UnpackRefusal } from '../../archives/refusal.js';
 import { BackupKeyError, type DecryptionKeys } from '../../encryption/encryption-keys.js';
-import { isNamedLikeTar } from '../../stores/snapshot-files.js';
+import { mayBeSnapshot } from '../../stores/snapshot-files.js';
 import { type BackupStore, isFileRefusal, readStored } from '../../stores/store.js';
 import { ManifestError } from '../manifest.js';
 import { NoSnapshotInside } from '../unpacking/foreign-snapshot.js';
@@ -75,7 +76,8 @@ export async function readFolderFile<Result>(
     await verifyTrailingHash(nodeFs, path);
     return await read({ path, snapshotBytes, sha256 });
   } catch (error) {
-    return problemOf(error, file, path);
+    if (!(error instanceof UnpackRefusal)) return problemOf(error, file, path);
+    return new FileProblem(error.message, await mayHoldSnapshot(store.locate(file)), error);
   } finally {
     await removeIfPresent(nodeFs, unpacked);
   }
@@ -85,11 +87,25 @@ async function headOf(store: BackupStore, file: string): Promise<Buffer> {
   return (await readStored(store, file, DATABASE_HEAD_BYTES)).subarray(0, DATABASE_HEAD_BYTES);
 }
 
+/** False only for an archive of other things, such as the certificates that are saved with a snapshot. */
+async function mayHoldSnapshot(path: string): Promise<boolean> {
+  try {
+    for await (const { name, isRegular, content } of archivedFiles(nodeFs, path)) {
+      if (!isRegular || !mayBeSnapshot(basename(name))) continue;
+      if (content === undefined) return true;
+      const { start } = await peek(oneByOne(content()), DATABASE_HEAD_BYTES);
+      if (isDatabaseHead(start) || packingOf(start) !== undefined) return true;
+    }
+    return false;
+  } catch {
+    // The file is reported with the reason for which it was refused.
+    return true;
+  }
+}
+
 /** @throws the error, unless it is the fault of the file */
 function problemOf(error: unknown, file: string, readPath: string): FileProblem {
   if (error instanceof NoSnapshotInside) return new FileProblem(error.message, false);
-  if (error instanceof UnpackRefusal)
-    return new FileProblem(error.message, !isNamedLikeTar(file), error);
   if (error instanceof BackupKeyError || isFileRefusal(error))
     return new FileProblem(error.message, true, error);
   const isDamage =

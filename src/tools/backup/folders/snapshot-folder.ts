@@ -1,19 +1,24 @@
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { type OperationOptions, runStep } from '../../../base/operation.js';
 import { isoText } from '../../../base/period.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { modifiedMillisOf } from '../../../base/platform/files/places.js';
 import { temporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { UnpackRefusal } from '../../archives/refusal.js';
 import { BackupKeyError } from '../../encryption/encryption-keys.js';
 import { DirectoryStore } from '../../stores/directory-store.js';
-import { isNamedLikeSnapshot, mayBeSnapshot } from '../../stores/snapshot-files.js';
+import {
+  isNamedLikeSnapshot,
+  isSnapshotFolder,
+  mayBeSnapshot,
+} from '../../stores/snapshot-files.js';
 import { type BackupStore, StoreError } from '../../stores/store.js';
 import type { CatalogEntry, DescribedStore } from '../catalog.js';
 import { ManifestError } from '../manifest.js';
-import { describeFiles, type FolderFile } from './describe-files.js';
+import { describeFiles, type FolderFile, type UnusableFile } from './describe-files.js';
 import { datedByContents, hasHeartbeats, requireKnownOrder, withUnusable } from './file-order.js';
-import type { FolderAccess } from './folder-file.js';
+import { FileProblem, type FolderAccess } from './folder-file.js';
 
 /*
  * Presents a folder of other tools' snapshots as a store. Its manifests exist only in memory, so
@@ -37,11 +42,12 @@ export async function openSnapshotFolder(
 ): Promise<DescribedStore> {
   const directory = new DirectoryStore({ fs: nodeFs, clock: nodeClock, path });
   const files = await filesByTimestamp(directory);
-  const signature = JSON.stringify([path, resolve(path), files]);
+  const inner = await innerFolders(path);
+  const signature = JSON.stringify([path, resolve(path), files, inner]);
   const { keys } = settings;
   const hasNewKeys = keys !== undefined && keys !== lastRead?.keys;
   if (lastRead?.signature !== signature || (hasNewKeys && lastRead.catalog.some(lacksKey))) {
-    lastRead = { signature, keys, catalog: await readCatalogOf(directory, files, settings) };
+    lastRead = { signature, keys, catalog: await readCatalogOf(directory, files, inner, settings) };
   }
   const refuse = async (): Promise<never> => {
     throw new StoreError(
@@ -76,9 +82,26 @@ async function filesByTimestamp(store: BackupStore): Promise<FolderFile[]> {
   return files.sort((one, other) => one.modifiedMillis - other.modifiedMillis);
 }
 
+/** Subdirectories are not read, but one with snapshots may have the newest. It has the time of its last. */
+async function innerFolders(parent: string): Promise<UnusableFile[]> {
+  const folders: UnusableFile[] = [];
+  for (const name of (await nodeFs.readDirectory(parent)).filter(mayBeSnapshot)) {
+    const path = join(parent, name);
+    if (!(await isSnapshotFolder(path))) continue;
+    const files = await filesByTimestamp(
+      new DirectoryStore({ fs: nodeFs, clock: nodeClock, path }),
+    );
+    const refusal = new UnpackRefusal('it is a folder', 'name it, or one of its snapshots');
+    const problem = new FileProblem(refusal.message, true, refusal);
+    folders.push({ name, bytes: 0, modifiedMillis: files.at(-1)?.modifiedMillis ?? 0, problem });
+  }
+  return folders;
+}
+
 async function readCatalogOf(
   store: BackupStore,
   files: readonly FolderFile[],
+  inner: readonly UnusableFile[],
   settings: FolderSettings,
 ): Promise<CatalogEntry[]> {
   const nowMillis = nodeClock.wallMillis();
@@ -108,7 +131,7 @@ async function readCatalogOf(
     requireKnownOrder(store, sound);
 
     const names = sound.map(({ name }) => name);
-    const unusable = [...first.unusable, ...(second?.unusable ?? [])].filter(
+    const unusable = [...first.unusable, ...(second?.unusable ?? []), ...inner].filter(
       ({ name, problem }) => problem.mayHoldSnapshot || isNamedLikeSnapshot(name, names),
     );
     const times = new Map(dated.map(({ name, millis }) => [name, millis]));

@@ -262,7 +262,7 @@ function misfit({ facts, time }: CheckedSnapshot, { manifest, end }: Chain): Too
   const own = `the snapshot (revision ${facts.revision}, dated ${isoText(time.millis)})`;
   const message = `${own} does not fit the history of the backup ${manifest.name} (revision ${end.revision}), and is not stored`;
   const hint = isUpperBound(time)
-    ? 'it may be a copy of an older file, or of a restored or another cluster. Say with --taken-at when it was taken, or give it a store of its own'
+    ? 'it may be a copy of an older file, or of a restored or another cluster. Name it alone and say with --taken-at when it was taken, or give it a store of its own'
     : 'it is from another cluster or timeline, or its date is wrong. Give it a store of its own, or correct the date with --taken-at';
   return new ToolError('failed', message, { hint });
 }

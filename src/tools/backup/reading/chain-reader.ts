@@ -19,7 +19,7 @@ import type {
 } from '../../files/keys/index/file-index.js';
 import { isLostFile } from '../backup-error.js';
 import { isDoubtful } from '../doubt.js';
-import { logPositionOf, type Manifest } from '../manifest.js';
+import { logPositionOf, type Manifest, mayBeOlder } from '../manifest.js';
 import { type Chain, chainOf, completeMillis } from '../segments/chain.js';
 import { SegmentDamage } from '../segments/continuation.js';
 import { UNKNOWN_TTL_SECONDS } from '../segments/lease-rows.js';
@@ -57,6 +57,8 @@ export interface FullBackup {
   /** Its snapshot was taken between these two times. */
   readonly startMillis: number;
   readonly endMillis: number;
+  /** Whether only `endMillis` holds, because these times are those of another tool's file. */
+  readonly mayBeOlder: boolean;
   /** Whether the member had reported that its data may be wrong. */
   readonly isDoubtful: boolean;
   /** A state that is rebuilt from it has this TTL for each lease whose own was not stored. */
@@ -337,6 +339,7 @@ export function fullBackupOf(manifest: Manifest): FullBackup {
     startedAt: manifest.startedAt,
     startMillis: Date.parse(manifest.startedAt),
     endMillis: completeMillis(manifest),
+    mayBeOlder: mayBeOlder(manifest),
     isDoubtful: isDoubtful({ manifest }),
     unknownTtlSeconds: UNKNOWN_TTL_SECONDS,
   };

@@ -12,7 +12,7 @@ import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
 import type { BackupStore } from '../../stores/store.js';
 import { isDoubtful, withoutDoubtful } from '../doubt.js';
 import { KeyTrial } from '../encryption/key-ids.js';
-import type { Manifest } from '../manifest.js';
+import { type Manifest, mayBeOlder } from '../manifest.js';
 import {
   type Chain,
   completeMillis,
@@ -225,6 +225,12 @@ function uncoveredTime(chains: readonly Chain[], timeMillis: number): RecoveryEr
     );
   }
   const [first] = chains;
+  if (first && mayBeOlder(first.manifest)) {
+    return new RecoveryError(
+      `no backup is known to be as old as ${wanted}`,
+      `the first one has the time of its file, ${first.manifest.startedAt}, and may be older`,
+    );
+  }
   return new RecoveryError(
     `no backup was complete at ${wanted}`,
     first && `the first one was complete at ${isoText(completeMillis(first.manifest))}`,

@@ -9,6 +9,7 @@ import { isLatest, type RecoveryTarget, type RestoreWords } from '../../../base/
 import { requireNoShortfall, type Shortfall } from '../../../base/shortfall.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { BackupDamage } from '../../archives/damage.js';
+import { UnpackRefusal } from '../../archives/refusal.js';
 import { BackupKeyError, type DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { refuseUnusedDatabase } from '../../files/database/unused-database.js';
 import { manifestFile } from '../../stores/file-names.js';
@@ -397,6 +398,10 @@ async function unpack(target: BackupTarget, options: UnpackOptions): Promise<str
     if (error instanceof BackupKeyError) {
       const message = `the backup ${name} cannot be read: ${error.message}`;
       throw new ToolError('invalid-input', message, { cause: error });
+    }
+    if (error instanceof UnpackRefusal && isDescribed(store)) {
+      const message = `the backup ${name} is not read: ${error.message}`;
+      throw new ToolError('invalid-input', message, { cause: error, hint: error.hint });
     }
     if (!(error instanceof BackupDamage)) throw error;
     const message = `the backup ${name} is damaged: ${error.message}`;

@@ -155,10 +155,7 @@ function endsOf({ backup, lastRevision, untilMillis }: ChainReader): TimeSpan[] 
     const notBefore = millis - EXACT_MILLIS;
     return { first: last + 1, last: last + 1, notBefore, notAfter: Infinity };
   };
-  const made = { first: revision, last: revision, notBefore: 0 };
-  return [
-    { ...made, notAfter: endMillis },
-    after(revision, startMillis),
-    after(lastRevision, untilMillis),
-  ];
+  const made = { first: revision, last: revision, notBefore: 0, notAfter: endMillis };
+  if (backup.mayBeOlder && lastRevision === revision) return [made];
+  return [made, after(revision, startMillis), after(lastRevision, untilMillis)];
 }

@@ -49,6 +49,7 @@ export async function needsUnpacking(name: string): Promise<boolean> {
 }
 
 async function holdsBackups(directory: string): Promise<boolean> {
+  if (await isSnapshotFolder(directory)) return true;
   try {
     await databasePath(nodeFs, directory);
     return false;
@@ -56,7 +57,7 @@ async function holdsBackups(directory: string): Promise<boolean> {
     if (!(error instanceof DatabaseNotFoundError)) throw error;
   }
   const files = await nodeFs.readDirectory(directory);
-  return files.some((file) => backupOf(file) !== undefined) || isSnapshotFolder(directory);
+  return files.some((file) => backupOf(file) !== undefined);
 }
 
 async function isPacked(path: string): Promise<boolean> {

@@ -74,7 +74,7 @@ async function placeText(
   const { backup } = place;
   const { untilMillis } = backup;
   const store = name.includes(backup.name) ? name : `${backup.name} in ${name}`;
-  const full = `the backup ${store}, made ${ago(backup.startMillis)}`;
+  const full = `the backup ${store}, made ${backup.mayBeOlder ? 'at least ' : ''}${ago(backup.startMillis)}`;
   if (revision <= backup.revision) return full;
   const endMillis =
     untilMillis && (revision < current ? await storedTime(place, revision + 1) : untilMillis);
