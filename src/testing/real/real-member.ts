@@ -251,8 +251,26 @@ export class RealMember implements Member {
   }
 
   async endAtOnce(): Promise<void> {
-    await this.kill();
-    for (const port of this.#ports) port.close();
+    try {
+      if (this.#options.keepsData) await this.#commitDatabase();
+    } finally {
+      await this.kill();
+      for (const port of this.#ports) port.close();
+    }
+  }
+
+  /**
+   * The WAL of a killed etcd need not say that its last write was committed, but a database that has
+   * the write does. etcd commits its database before it hashes it.
+   */
+  async #commitDatabase(): Promise<void> {
+    const run = this.#living;
+    if (run === undefined || !run.isReady) return;
+    try {
+      await run.client.call(SERVICES.maintenance.hash, {});
+    } catch (error) {
+      if (this.#living === run) throw error;
+    }
   }
 
   async #signal(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {

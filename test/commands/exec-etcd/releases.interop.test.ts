@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { startEtcd } from '../../../src/testing.js';
+import { shellBlocks } from '../../docs/shell-blocks.js';
 import { ALL_RELEASES, describeReleases } from '../../support/describe-releases.js';
 import { MAIN_RELEASE, realRelease } from '../../support/real-programs.js';
 import { clientOf, started } from '../../testing/support.js';
@@ -23,6 +24,18 @@ async function saveSeed(
   const saved = await run('--endpoints', source.endpoint, 'snapshot', 'save', name);
   expect(saved.exitCode, saved.stderr).toBe(0);
 }
+
+describeReleases("the manual's example", ['main'], ({ etcd }) => {
+  it('runs a suite on the latest backup of a store', async () => {
+    const { run, write } = await workplace();
+    await saveSeed(etcd, run, 'seed.db');
+    await run('backup', 'run', '--from=seed.db', '--to=backups');
+    write('go', '#!/bin/sh\netcdkit get /a --print-value-only', 0o755);
+    const [block] = shellBlocks('docs/testing.md', 'On a real etcd');
+    const words = block?.text.trim().replace('/usr/bin/etcd', etcd).split(' ') ?? [];
+    expect(await run(...words.slice(1))).toMatchObject({ stdout: 'seeded', exitCode: 0 });
+  });
+});
 
 describeReleases('exec --etcd', ALL_RELEASES, ({ etcd, version }) => {
   it('gives a script that release with its seed, and the faults', async () => {
@@ -87,7 +100,8 @@ describeReleases('exec --etcd', ALL_RELEASES, ({ etcd, version }) => {
       'm2 1s',
       'm3 1s',
     ]);
-    expect((await run('get', 'a', '--from=run/m3')).stdout).toBe('a\nlast');
+    for (const member of ['m1', 'm2', 'm3'])
+      expect((await run('get', 'a', `--from=run/${member}`)).stdout).toBe('a\nlast');
   });
 
   it('says why a member has not started', async () => {
