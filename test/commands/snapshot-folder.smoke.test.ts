@@ -277,7 +277,8 @@ describe("a folder of other tools' snapshots", () => {
       if (hasHeartbeats) await heartbeat(2);
       write('1.db', await snapshotWith('1'), 2);
       await client.delete('a');
-      const { stderr } = await run('backup', 'list', folder);
+      const { stderr, exitCode } = await run('backup', 'list', folder, '--max-age=3h');
+      expect(exitCode).toBe(hasHeartbeats ? 0 : 1);
       expect(stderr.includes('may be older')).toBe(!hasHeartbeats);
       const plan = await run(
         'undelete',

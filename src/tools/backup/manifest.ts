@@ -183,6 +183,11 @@ export function mayBeOlder({ imported }: Manifest): boolean {
   return imported !== undefined && UPPER_BOUNDS.includes(imported.dated_by);
 }
 
+/** A store keeps the date at which it first got a snapshot. In a folder, each copy has a new one. */
+export function hasUnknownAge(manifest: Manifest): boolean {
+  return manifest.in_folder === true && mayBeOlder(manifest);
+}
+
 /** A manifest cannot be used. */
 export class ManifestError extends Error {
   override readonly name = 'ManifestError';

@@ -1,6 +1,7 @@
 import { DAY, isoText, lengthText } from '../../base/period.js';
 import { isInFuture } from './backup-order.js';
 import { hasLostEnd, type Inventory, lastDoubtWarning } from './inventory.js';
+import { hasUnknownAge } from './manifest.js';
 import type { Chain } from './segments/chain.js';
 import { gapText, type Span } from './spans.js';
 import { clustersOf } from './timelines/clusters.js';
@@ -49,6 +50,8 @@ export function windowProblems(
   if (age > maxAgeMillis) {
     const stale = `the newest state is ${lengthText(age)} old, more than ${lengthText(maxAgeMillis)}`;
     problems.push(doubt === undefined ? stale : `${stale}; ${doubt}`);
+  } else if (newest.chains.slice(-1).some(({ manifest }) => hasUnknownAge(manifest))) {
+    problems.push('the age of the newest snapshot is not known: a copy renews the time of a file');
   }
   if (windowMillis === 0) return problems;
   const current = inventory.timelines.at(-1) as StoreTimeline;

@@ -7,6 +7,7 @@ export const RESTORE_WARNINGS: Record<string, string[]> = {
     'the store is empty: so is the list, and --max-age fails',
     'the cluster was restored or has lost its data: the list is right, and --max-age fails while the newest state is empty',
     'the store has several clusters, or dates in the future: the list is right; a restore asks for a name, and --max-age fails on such a date',
+    "a folder's ages are those of its files: --max-age fails then",
   ],
   'tools/backup/reading/store-reader.ts': [
     'the warnings about the chosen state, as in recovered-snapshot.ts',

@@ -3,7 +3,7 @@ import { noBackups } from '../../stores/no-backups.js';
 import type { CatalogEntry } from '../catalog.js';
 import { type Archive, archivesIn } from '../included/archive-name.js';
 import { byBackup, clockWarning, type Inventory, lostEnd, readInventory } from '../inventory.js';
-import { keyText, mayBeOlder, problemOf } from '../manifest.js';
+import { hasUnknownAge, keyText, problemOf } from '../manifest.js';
 import { changesOf, type StoredChanges } from '../segments/stored-changes.js';
 import { gapText, keySpans, type Span } from '../spans.js';
 import { openStoreOrFolder } from '../stores/backup-location.js';
@@ -78,7 +78,7 @@ export async function listBackups(
   for (const warning of [clustersWarning(chains), clockWarning(inventory)]) {
     if (warning !== undefined) onWarning(warning);
   }
-  if (chains.some(({ manifest }) => manifest.in_folder && mayBeOlder(manifest)))
+  if (chains.some(({ manifest }) => hasUnknownAge(manifest)))
     onWarning('the ages come from the times of the files, so the snapshots may be older');
   const archives = archivesIn(inventory.files);
   const later = timelines.toSorted((a, b) => a.number - b.number).slice(1);
