@@ -157,7 +157,7 @@ export class Cluster implements FaultTarget {
       this.majority.requireAfterStart(this.members);
       await Promise.all(this.members.map((member) => member.kill()));
       for (const member of this.members) await member.restoreRows(rows);
-      await this.startMembers(this.members);
+      await this.start();
     });
   }
 
@@ -183,6 +183,11 @@ export class Cluster implements FaultTarget {
       await this.startMembers(this.majority.remaining);
       await this.majority.settle();
     });
+  }
+
+  /** Starts all members that are not running. */
+  start(): Promise<void> {
+    return this.startMembers(this.members);
   }
 
   /** Starts members. If they are the whole cluster, its first election needs no timeout. */
@@ -233,7 +238,7 @@ export class Cluster implements FaultTarget {
   async #startWithData({ snapshot, seed, auth }: ClusterRequest): Promise<void> {
     if (snapshot !== undefined)
       for (const member of this.members) await member.restoreFile(snapshot);
-    await this.startMembers(this.members);
+    await this.start();
     if (seed !== undefined) {
       const client = await this.member(0).connect();
       await seed(client).finally(() => client.close());

@@ -108,6 +108,7 @@ describe('the heap', () => {
     'gateway start --endpoints=ETCD --listen-addr=127.0.0.1:0',
     'grpc-proxy start --endpoints=ETCD --listen-addr=127.0.0.1:0',
     `backup follow --to=DIR ${ACCESS}`,
+    `backup run --to=DIR ${ACCESS}`,
     `backup run --to=DIR --schedule=@daily ${ACCESS}`,
     `make-mirror ETCD --prefix=from/ --dest-prefix=to/ ${ACCESS}`,
     `ui ${ACCESS}`,
@@ -115,12 +116,12 @@ describe('the heap', () => {
     expect(await runUntilTuned(line)).toMatchObject({ exitCode: TUNED });
   });
 
-  it.each([
-    `backup run --to=DIR ${ACCESS}`,
-    `make-mirror ETCD --prefix=from/ --dest-prefix=to/ --once ${ACCESS}`,
-  ])('is left alone by %s', async (line) => {
-    expect(await runUntilTuned(line)).toMatchObject({ exitCode: 0 });
-  });
+  it.each([`make-mirror ETCD --prefix=from/ --dest-prefix=to/ --once ${ACCESS}`])(
+    'is left alone by %s',
+    async (line) => {
+      expect(await runUntilTuned(line)).toMatchObject({ exitCode: 0 });
+    },
+  );
 
   it('of another program is left alone by a command that runs in it', async () => {
     const observe = vi.spyOn(PerformanceObserver.prototype, 'observe');

@@ -149,7 +149,7 @@ describe.skipIf(!hasRealEtcd)('a store of encrypted backups', () => {
     expect(await plainFiles(other)).toEqual([]);
     expect((await run('backup', 'verify', other, `--identity=${key}`)).exitCode).toBe(0);
     expect((await run(...line, '--to=-')).stdout).toMatch(/^age-encryption.org/);
-    expect((await run(...line, '--to=-', '--without-encryption')).stdout[1]).toBe('\x8b');
+    expect((await run(...line, '--to=-', '--without-encryption')).stdout).toMatch(/^\(\xb5\/\xfd/);
     await run(...line, `--to=${plain}`, '--without-encryption');
     expect(await plainFiles(plain)).toHaveLength(1);
   });

@@ -69,7 +69,7 @@ it.each(['http', 'https'] as const)('serves %s on the threads of --threads', asy
 
 // Each worker program must be a single file, because Node.js opens all imported files at the same
 // time. A server with many clients would otherwise run out of file descriptors.
-it.each(['threads/connection', 'audit/audit', 'backup/backup'])(
+it.each(['threads/connection', 'audit/audit', 'backup'])(
   'the program %s-worker.js is a single file',
   (name) => {
     const program = join(binaryPath('etcd'), `../../dist/server/${name}-worker.js`);
