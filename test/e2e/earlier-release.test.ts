@@ -32,6 +32,7 @@ const RELEASES = [
 
 /** What the changelog lists as removed. The manual has shown none of it. */
 const REMOVED_FIELDS = ['backendBusyBatchMillis', 'backendFreelistType'];
+const REMOVED_OF_MEMBER = ['member', 'restore', 'running', 'stopAtOnce'];
 const REMOVED_FLAG = /^--(at|at-rev|to-revision|to-time|encryption-config|into)=/;
 
 function isRemoved(command: string, word: string): boolean {
@@ -127,7 +128,8 @@ it('servers and clusters for tests have the methods of earlier releases', async 
   for (const { testing: offered } of later) {
     expectMembers(etcd, offered.etcd);
     expectMembers(cluster, offered.cluster);
-    expectMembers(cluster.members[0], offered.member);
+    const ofMember = offered.member.filter((name: string) => !REMOVED_OF_MEMBER.includes(name));
+    expectMembers(cluster.members[0], ofMember);
   }
 });
 
