@@ -19,7 +19,10 @@ export const AREAS = {
       'src/tools/backup/restore/{living-cluster,living-peers,known-users}.ts',
       'src/tools/backup/unpacking/gardener-files.ts',
     ],
-    tests: ['test/safety/{living-cluster,follower,restored-state}.smoke.test.ts'],
+    tests: [
+      'test/safety/{living-cluster,follower,restored-state}.smoke.test.ts',
+      'test/safety/known-users.test.ts',
+    ],
   },
   stored: {
     sources: [

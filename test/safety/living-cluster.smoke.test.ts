@@ -17,9 +17,10 @@ const BUMP = '--bump-revision=1000000000 --mark-compacted';
 
 /**
  * `electing` runs without a leader, `serving` also answers a linearizable read, and `restored` has
- * compacted the revisions of the backup. `foreign` is another program on the port.
+ * compacted the revisions of the backup. `bumped` has compacted only those below the bump, as
+ * after an earlier restore. `foreign` is another program on the port.
  */
-type State = 'stopped' | 'foreign' | 'electing' | 'learner' | 'serving' | 'restored';
+type State = 'stopped' | 'foreign' | 'electing' | 'learner' | 'serving' | 'bumped' | 'restored';
 
 /** Restores the node cp1, whose peers m0 and m1 are in these states. */
 async function restoreBeside(states: readonly State[], flags: string) {
@@ -32,11 +33,13 @@ async function restoreBeside(states: readonly State[], flags: string) {
     const { url } =
       state === 'stopped'
         ? { url: `http://127.0.0.1:${await freePort()}` }
-        : await mockService(({ target }, response) => {
+        : await mockService(({ target, body }, response) => {
             if (state === 'foreign') return response.end('<html></html>');
             if (target === PEER_PATHS.members) return response.end(JSON.stringify(members));
             if (target === PEER_PATHS.hashKeyValues) {
-              const text = state === 'restored' ? PEER_TEXTS.compacted : PEER_TEXTS.futureRevision;
+              const isOld = state === 'bumped' && JSON.parse(String(body)).revision < 1e9;
+              const text =
+                state === 'restored' || isOld ? PEER_TEXTS.compacted : PEER_TEXTS.futureRevision;
               return response.writeHead(400).end(text);
             }
             return response.writeHead(['serving', 'restored'].includes(state) ? 200 : 500).end();
@@ -54,6 +57,7 @@ describe.skipIf(IS_WINDOWS)('the restore of one of three nodes', () => {
     // Its quorum may be with members that the backup lacks.
     [['serving', 'stopped'], ''],
     [['serving', 'serving'], BUMP],
+    [['bumped', 'bumped'], BUMP],
     // Without a large bump, a compaction does not show a restore.
     [['restored', 'restored'], '--bump-revision=1000 --mark-compacted'],
   ])('writes nothing beside %j %s', async (states, flags) => {
