@@ -4,6 +4,7 @@
  * settings for `--debug`.
  */
 
+import { variableOf } from '../../base/command-variables.js';
 import type { Flag, Flags } from '../../base/flags/declaration.js';
 import { assignFlag } from '../../base/flags/flag-set.js';
 import { maskedValue, maskedVariable } from '../../base/flags/secret-flags.js';
@@ -26,11 +27,6 @@ export interface EnvironmentTarget {
    * sets from variables.
    */
   readonly given: Set<string>;
-}
-
-/** Returns the variable that sets a flag: `command-timeout` -> `ETCDCTL_COMMAND_TIMEOUT`. */
-export function variableOf(flag: string): string {
-  return PREFIX + flag.toUpperCase().replaceAll('-', '_');
 }
 
 /**

@@ -4,6 +4,7 @@
  * says where each part comes from, and takes it out of the options for any other cluster.
  */
 
+import { variableOf } from '../../base/command-variables.js';
 import { defaultValues } from '../../base/flags/flag-set.js';
 import { shellWord } from '../../base/shell-word.js';
 import { shownText } from '../../base/shown-key.js';
@@ -16,7 +17,7 @@ import {
   GLOBAL_FLAGS,
   USER_FLAGS,
 } from '../catalog/global-flags.js';
-import { type EnvironmentTarget, variableOf } from './environment.js';
+import type { EnvironmentTarget } from './environment.js';
 
 /** Says something of each part of a login. */
 export interface LoginParts {

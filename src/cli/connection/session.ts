@@ -1,3 +1,4 @@
+import { variableOf } from '../../base/command-variables.js';
 import type { Flags } from '../../base/flags/declaration.js';
 import { type Logger, silentLogger } from '../../base/logger.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
@@ -22,7 +23,7 @@ import { isLogLevel, ToolLogger } from '../terminal/tool-log.js';
 import type { AppliedContext } from './apply-context.js';
 import { authOptions, clientTls } from './client-config.js';
 import type { Context } from './contexts-file.js';
-import { applyEnvironment, debugLines, type EnvironmentTarget, variableOf } from './environment.js';
+import { applyEnvironment, debugLines, type EnvironmentTarget } from './environment.js';
 import {
   ALL_PARTS,
   adviceForContext,

@@ -5,6 +5,7 @@
  */
 
 import { basename, join, resolve } from 'node:path';
+import { etcdkitWords } from '../../base/command-variables.js';
 import { shellWord } from '../../base/shell-word.js';
 import type { DirectoryPlace } from '../replay/examination/directory-place.js';
 import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from './facts.js';
@@ -20,7 +21,25 @@ export function clusterCommand(
   servers: readonly ServerFacts[] = answering(facts),
 ): string {
   const endpoints = servers.map(({ endpoint }) => endpoint);
-  return commandLine(['etcdkit', ...words, ...endpointsFlag(endpoints), ...facts.connectionFlags]);
+  return commandAt(facts, words, endpoints);
+}
+
+/**
+ * Returns an etcdkit command line with the doctor's own certificates and login, for its shell.
+ * @param endpoints addresses, or a placeholder such as `ALL_MEMBERS`; none if `words` name them
+ */
+export function commandAt(
+  { connectionFlags, variables = [] }: Facts,
+  words: readonly string[],
+  endpoints: readonly string[],
+): string {
+  const target = endpoints.length === 0 ? [] : [`--endpoints=${endpoints.join()}`];
+  return commandLine(etcdkitWords([...words, ...target, ...connectionFlags], variables));
+}
+
+/** Returns an etcdkit command line that reads or writes only files. */
+export function fileCommand(words: readonly string[]): string {
+  return commandLine(['etcdkit', ...words]);
 }
 
 /** Joins words into a command line, and quotes those that a shell would interpret. */
@@ -35,10 +54,6 @@ export function commandLine(words: readonly string[]): string {
 export function besideOf(path: string, ending: string): string {
   const trimmed = join(path, '.').replace(/(?<=.)[\\/]$/, '');
   return `${['.', '..'].includes(basename(trimmed)) ? resolve(trimmed) : trimmed}.${ending}`;
-}
-
-export function endpointsFlag(endpoints: readonly string[]): string[] {
-  return endpoints.length === 0 ? [] : [`--endpoints=${endpoints.join()}`];
 }
 
 /**
@@ -144,5 +159,5 @@ export function salvageCommand(directories: readonly Directory[], to: string): s
     walDirectory ? `--wal-dir=${directories.length > 1 ? `${path}=` : ''}${walDirectory}` : [],
   );
   const paths = directories.map(({ path }) => path);
-  return commandLine(['etcdkit', 'salvage', ...paths, ...logs, '--to', to]);
+  return fileCommand(['salvage', ...paths, ...logs, '--to', to]);
 }

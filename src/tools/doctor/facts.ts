@@ -423,6 +423,8 @@ export interface Facts {
   readonly atMillis: number;
   /** Flags for commands that connect to the cluster, such as `--cacert=ca.crt`. */
   readonly connectionFlags: readonly string[];
+  /** The names of the ETCDCTL_* variables of the shell in which those commands will run. */
+  readonly variables?: readonly string[] | undefined;
   readonly servers: readonly ServerFacts[];
   /** The member list from a server or a peer port, or else from a data directory, or else empty. */
   readonly members: readonly MemberFacts[];

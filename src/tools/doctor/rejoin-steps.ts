@@ -7,8 +7,8 @@
 import {
   besideOf,
   clusterCommand,
+  commandAt,
   commandLine,
-  endpointsFlag,
   initialClusterOf,
   OTHER_FLAGS,
   setAside,
@@ -55,7 +55,8 @@ function rejoinSteps(
     otherServers.length > 0
       ? otherServers.map(({ endpoint }) => endpoint)
       : others.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
-  const connection = [...endpointsFlag(endpoints), ...facts.connectionFlags];
+  const memberCommand = (...words: string[]): string =>
+    commandAt(facts, ['member', ...words], endpoints.length > 0 ? endpoints : ['OTHER_MEMBERS']);
   const settings = settingsOf(facts, member, directory);
   const name = textOf(settings, 'name') ?? nameOf(member);
 
@@ -73,7 +74,7 @@ function rejoinSteps(
   // Move the leadership first. If the leader were removed, requests would fail until an election.
   if (isLeader) steps.push(...moveLeaderSteps(facts, replaced));
   if (needsRemoval) {
-    const command = commandLine(['etcdkit', 'member', 'remove', member.id, ...connection]);
+    const command = memberCommand('remove', member.id);
     steps.push({ text: `Remove ${name} from the cluster`, command });
   }
   const ownDirectory = (settings && directoryOf(facts, settings)) ?? directory;
@@ -86,7 +87,7 @@ function rejoinSteps(
       `--peer-urls=${member.peerUrls.join()}`,
       ...(member.isLearner ? ['--learner'] : []),
     ];
-    const command = commandLine(['etcdkit', 'member', 'add', name, ...flags, ...connection]);
+    const command = memberCommand('add', name, ...flags);
     steps.push({ text: `Add ${name} to the cluster${needsRemoval ? ' again' : ''}`, command });
   }
 

@@ -1,12 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { variableOf } from '../../../src/base/command-variables.js';
 import { boolFlag, valueFlag } from '../../../src/base/flags/declaration.js';
 import type { LogFields } from '../../../src/base/logger.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import {
-  applyEnvironment,
-  debugLines,
-  variableOf,
-} from '../../../src/cli/connection/environment.js';
+import { applyEnvironment, debugLines } from '../../../src/cli/connection/environment.js';
 
 const FLAGS = {
   endpoints: valueFlag('strings', '127.0.0.1:2379', 'endpoints'),

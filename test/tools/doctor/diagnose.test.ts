@@ -71,7 +71,7 @@ describe('a healthy cluster', () => {
 describe('members that are down', () => {
   it('are named, along with the consequence of another failure', () => {
     const [verdict] = diagnose(cluster([server(1), server(2), silentServer(3)]));
-    expect(verdict?.title).toBe('The cause was not found: m3 is not running');
+    expect(verdict?.title).toBe('m3 is not running; the cause was not found');
     expect(verdict?.evidence).toContain('if another member fails, the cluster accepts no writes');
   });
 

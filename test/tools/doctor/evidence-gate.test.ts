@@ -23,9 +23,13 @@ const REPORT: Premise = {
 
 function passed(advice: Advice, ...premises: Premise[]): string[] {
   const next = [advice, { text: 'rest' }];
-  return passEvidenceGate({ id: 'data-damaged', title: '', evidence: [], next, premises }).next.map(
-    ({ text }) => text,
-  );
+  return passEvidenceGate(cluster([]), {
+    id: 'data-damaged',
+    title: '',
+    evidence: [],
+    next,
+    premises,
+  }).next.map(({ text }) => text);
 }
 
 describe('the evidence gate', () => {

@@ -138,7 +138,7 @@ describe('the data directory', () => {
     const { facts, omissions, first } = await (await scene()).examine(files);
     expect(facts.directories).toEqual([]);
     expect(omissions).toContainEqual(expect.stringContaining('the data directory in'));
-    expect(first?.title).toMatch(/^The cause was not found/);
+    expect(first?.title).toMatch(/; the cause was not found$/);
   });
 });
 

@@ -24,7 +24,7 @@ describe('the report', () => {
 
   it('lists evidence and commands below each cause', () => {
     const facts = cluster([server(1), server(2), silentServer(3)]);
-    expect(reportText(facts, diagnose(facts))).toBe(`1. The cause was not found: m3 is not running
+    expect(reportText(facts, diagnose(facts))).toBe(`1. m3 is not running; the cause was not found
    - m3 at 10.0.0.3:2379: connection refused
    - m1 and m2 serve, and have all data
    - if another member fails, the cluster accepts no writes
@@ -50,7 +50,7 @@ describe('the report', () => {
     const breakLines = (text: string, indentation: number) =>
       fillLines(text.split(' '), 40 - indentation);
     const text = reportText(facts, diagnose(facts), undefined, { breakLines });
-    expect(text).toMatch(/^1\. The cause was not found: m3 is not\n {3}running\n/);
+    expect(text).toMatch(/^1\. m3 is not running; the cause was not\n {3}found\n/);
     expect(text.split('\n').filter(({ length }) => length > 40)).toEqual([
       expect.stringMatching(/^ {5}journalctl .*:2379$/),
     ]);
@@ -62,7 +62,7 @@ describe('the report', () => {
     expect(reportText(facts, diagnose(facts))).not.toContain('\x1b');
     const coloured = reportText(facts, diagnose(facts), BASIC_COLOURS);
     expect(coloured).toContain(
-      '\x1b[31m1. "The cause was not found: m\\x1b[31m3 is not running"\x1b[39m',
+      '\x1b[31m1. "m\\x1b[31m3 is not running; the cause was not found"\x1b[39m',
     );
     expect(stripVTControlCharacters(coloured)).toBe(reportText(facts, diagnose(facts)));
   });

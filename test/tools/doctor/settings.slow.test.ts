@@ -6,7 +6,7 @@ import type { Verdict } from '../../../src/tools/doctor/verdict.js';
 import { TestAuthority } from '../../support/certificates.js';
 import { type Flags, FORMS, stoppedMember } from './stopped-member.js';
 
-const NOT_FOUND = expect.stringMatching(/^The cause was not found/);
+const NOT_FOUND = expect.stringMatching(/; the cause was not found$/);
 
 function changesOf(verdict: Verdict | undefined) {
   return verdict?.next.flatMap(({ change }) => change ?? []) ?? [];

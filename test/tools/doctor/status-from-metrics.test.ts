@@ -10,6 +10,7 @@ etcd_server_version{server_version="3.7.1"} 1
 etcd_server_has_leader 0
 etcd_network_known_peers{Local="a1",Remote="a2"} 1
 etcd_network_known_peers{Local="a1",Remote="a3"} 1
+etcd_network_known_peers{Local="a1",Remote="a4"} 0
 etcd_mvcc_db_total_size_in_bytes 20480
 `;
 

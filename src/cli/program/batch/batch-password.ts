@@ -1,10 +1,10 @@
 /** Lets `batch` ask for the user's password once, instead of once for each of its commands. */
 
+import { variableOf } from '../../../base/command-variables.js';
 import type { Flags, SecretText } from '../../../base/flags/declaration.js';
 import { secretText, splitLogin } from '../../../base/flags/secret-flags.js';
 import type { ParsedArguments } from '../../args/flag-set.js';
 import { ADDRESS_FLAGS, USER_FLAGS } from '../../catalog/global-flags.js';
-import { variableOf } from '../../connection/environment.js';
 import { askSecret } from '../../terminal/prompt.js';
 import type { Terminal } from '../../terminal/terminal.js';
 

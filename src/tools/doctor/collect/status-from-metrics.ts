@@ -32,7 +32,9 @@ export function leaderlessStatus(samples: Samples): ServerStatus | undefined {
 /** Returns the members that a server knows, from its metrics. Only their ids are filled in. */
 export function membersIn(samples: Samples): readonly MemberFacts[] {
   const own = memberIdOf(samples);
-  const peers = Object.keys(samples).flatMap((name) => {
+  const peers = Object.entries(samples).flatMap(([name, value]) => {
+    // A removed member keeps its series, with the value 0.
+    if (value === 0) return [];
     return /^etcd_network_known_peers\{.*Remote="(\w+)"/.exec(name)?.[1] ?? [];
   });
   // Include the server itself.

@@ -5,7 +5,7 @@
  */
 
 import { listText } from '../../../base/list-text.js';
-import { clusterCommand } from '../advice.js';
+import { clusterCommand, fileCommand } from '../advice.js';
 import type { Facts, PortFacts } from '../facts.js';
 import { knownMembers } from '../member-settings.js';
 import { serverName } from '../member-state.js';
@@ -247,7 +247,7 @@ function blockedPeerPort(subject: Subject, port: PortFacts, facts: Facts): reado
   if (obstacle === undefined || !isBlockedForMembersToo(subject, port, facts)) return [];
   const withSettings: Step = {
     text: 'To find the line to change, run the doctor on its machine with its settings',
-    command: 'etcdkit doctor --settings=FILE',
+    command: fileCommand(['doctor', '--settings=FILE']),
     optional: true,
   };
   return [

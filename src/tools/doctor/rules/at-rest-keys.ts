@@ -1,5 +1,6 @@
 /** The doctor's rule for an API server whose EncryptionConfiguration is invalid, or does not fit the stored objects. */
 
+import { fileCommand } from '../advice.js';
 import type { Rule } from '../verdict.js';
 
 export const wrongAtRestKeys: Rule = ({ unreadableObjects = [], refusedEncryptionConfig }) => {
@@ -30,7 +31,15 @@ export const wrongAtRestKeys: Rule = ({ unreadableObjects = [], refusedEncryptio
         },
         {
           text: "So does a backup with the node's files",
-          command: 'etcdkit backup restore BACKUPS --identity KEY --files-to files',
+          command: fileCommand([
+            'backup',
+            'restore',
+            'BACKUPS',
+            '--identity',
+            'KEY',
+            '--files-to',
+            'files',
+          ]),
           optional: true,
         },
       ],

@@ -4,7 +4,7 @@
  */
 
 import { addressOf } from '../../../client/endpoint.js';
-import { commandLine, initialClusterOf } from '../advice.js';
+import { fileCommand, initialClusterOf } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from '../facts.js';
 import { answering, nameOf } from '../member-state.js';
 import { procedure } from '../procedure.js';
@@ -62,9 +62,9 @@ export function restoreCommand(
   own: MemberFacts | undefined,
   members: readonly MemberFacts[],
 ): string {
-  const words = ['etcdkit', 'snapshot', 'restore', 'BACKUP.db', `--data-dir=${path}`];
-  if (own === undefined || own.peerUrls.length === 0) return commandLine(words);
-  return commandLine([
+  const words = ['snapshot', 'restore', 'BACKUP.db', `--data-dir=${path}`];
+  if (own === undefined || own.peerUrls.length === 0) return fileCommand(words);
+  return fileCommand([
     ...words,
     `--name=${nameOf(own)}`,
     `--initial-cluster=${initialClusterOf(members)}`,

@@ -5,7 +5,7 @@
  */
 
 import { listText } from '../../../base/list-text.js';
-import { clusterCommand } from '../advice.js';
+import { clusterCommand, fileCommand } from '../advice.js';
 import type { Facts, MemberFacts, PortFacts, ServerFacts } from '../facts.js';
 import { answering, isDown, nameOf } from '../member-state.js';
 import { allOrNothing, procedure } from '../procedure.js';
@@ -254,15 +254,22 @@ function clonedMember(
       })),
       {
         text: 'Compare them, and choose the one to keep',
-        command: 'etcdkit diff copy-1.db copy-2.db',
+        command: fileCommand(['diff', 'copy-1.db', 'copy-2.db']),
       },
       procedure(
         ['restore'],
         [
           {
             text: 'Stop all members. Restore that snapshot on each, with its own name and peer URL and the same list of all members, and start them on the new directories',
-            command:
-              'etcdkit snapshot restore CHOSEN.db --data-dir=NEW_DATA_DIR --name=NAME --initial-advertise-peer-urls=PEER_URL --initial-cluster=NAME=PEER_URL,...',
+            command: fileCommand([
+              'snapshot',
+              'restore',
+              'CHOSEN.db',
+              '--data-dir=NEW_DATA_DIR',
+              '--name=NAME',
+              '--initial-advertise-peer-urls=PEER_URL',
+              '--initial-cluster=NAME=PEER_URL,...',
+            ]),
           },
         ],
       ),

@@ -4,7 +4,7 @@
  */
 
 import { addressOf } from '../../../client/endpoint.js';
-import { clusterCommand, commandLine } from '../advice.js';
+import { clusterCommand, commandAt, commandLine, fileCommand } from '../advice.js';
 import type { Facts, PortFacts, ServerFacts } from '../facts.js';
 import { answering, isDown, isSilent } from '../member-state.js';
 import { procedure } from '../procedure.js';
@@ -114,8 +114,14 @@ const FORGOTTEN_PASSWORD: Procedure = procedure(
   [
     {
       text: "Check the name and the password. If the root password is lost, stop the members, and restore one member's database on all of them with authentication turned off, which keeps keys, users and roles",
-      command:
-        'etcdkit snapshot restore DATA_DIR --skip-hash-check --disable-auth --data-dir=NEW_DATA_DIR',
+      command: fileCommand([
+        'snapshot',
+        'restore',
+        'DATA_DIR',
+        '--skip-hash-check',
+        '--disable-auth',
+        '--data-dir=NEW_DATA_DIR',
+      ]),
       optional: true,
     },
   ],
@@ -157,7 +163,7 @@ function noAnswer(facts: Facts, server: ServerFacts, subject: Subject | undefine
   const next = stoppedSteps(facts, subject);
   const wasExamined = Boolean(subject?.settings ?? subject?.directory ?? subject?.log);
   if (!wasExamined) return { ...verdict, next };
-  const title = `The cause was not found: ${verdict.title}`;
+  const title = `${verdict.title}; the cause was not found`;
   return { ...verdict, title, evidence: checkedTexts(facts, subject), next };
 }
 
@@ -213,9 +219,9 @@ function silentSteps(
 ): readonly Step[] {
   const more = moreEvidenceSteps(facts, subject);
   if (facts.servers.length > 1 || subject?.settings !== undefined) return more;
-  const words = ['etcdkit', 'doctor', endpoint, 'OTHER_ENDPOINT', ...facts.connectionFlags];
+  const command = commandAt(facts, ['doctor', endpoint, 'OTHER_ENDPOINT'], []);
   const text = 'If it is running, it waits for the other members: run the doctor against them too';
-  return [{ text, command: commandLine(words), optional: true }, ...more];
+  return [{ text, command, optional: true }, ...more];
 }
 
 /**

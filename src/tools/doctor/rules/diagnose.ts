@@ -119,7 +119,9 @@ const OTHER_RULES: readonly SymptomRule[] = [
 /** Returns the causes of trouble, the most important one first. */
 export function diagnose(facts: Facts): readonly Verdict[] {
   const verdicts = draftVerdicts(facts);
-  return (verdicts.length > 0 ? verdicts : incomplete(facts)).map(passEvidenceGate);
+  return (verdicts.length > 0 ? verdicts : incomplete(facts)).map((draft) =>
+    passEvidenceGate(facts, draft),
+  );
 }
 
 /** Returns what the rules find, with all the procedures that they propose. */

@@ -5,8 +5,7 @@
  */
 
 import { humanizeBytes } from '../../../base/go-format.js';
-import { shellWord } from '../../../base/shell-word.js';
-import { besideOf, commandLine, salvageCommand } from '../advice.js';
+import { besideOf, commandAt, commandLine, fileCommand, salvageCommand } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { answering, isDown, isReplaced, nameOf } from '../member-state.js';
 import { procedure } from '../procedure.js';
@@ -72,7 +71,7 @@ export const damagedDirectories: Rule = (facts) =>
     );
 
 function twoDatabases(path: string, reason: string): DraftVerdict {
-  const files = ['db', 'db.lmdb'].map((name) => shellWord(`${path}/member/snap/${name}`));
+  const files = ['db', 'db.lmdb'].map((name) => `${path}/member/snap/${name}`);
   return {
     id: 'two-databases',
     title: `${path} has two databases, and etcdkit does not start with it`,
@@ -82,7 +81,7 @@ function twoDatabases(path: string, reason: string): DraftVerdict {
         text: 'If you have a complete copy of the data directory, move the current directory aside and put the copy in its place, instead of the next steps',
         optional: true,
       },
-      { text: 'Compare the keys of the two', command: `etcdkit snapshot diff ${files.join(' ')}` },
+      { text: 'Compare the keys of the two', command: fileCommand(['snapshot', 'diff', ...files]) },
       { text: 'Move the file that you do not want out of the directory, and run the doctor again' },
     ],
   };
@@ -225,18 +224,18 @@ function divergence(
 export const fullDirectories: Rule = (facts) =>
   facts.directories
     .filter(({ alarms }) => answering(facts).length === 0 && alarms.includes('NOSPACE'))
-    .map(({ path }) => ({
+    .map(({ path, self }) => ({
       id: 'quota-full',
       title: `The database in ${path} had reached its quota`,
       evidence: ['the NOSPACE alarm is active, so the cluster refuses writes'],
       next: [
         {
           text: 'Start the member, and run the doctor against the cluster',
-          command: 'etcdkit doctor',
+          command: commandAt(facts, ['doctor'], self?.clientUrls.slice(0, 1) ?? []),
         },
         {
           text: 'See what takes up the space',
-          command: commandLine(['etcdkit', 'data', 'du', path]),
+          command: fileCommand(['data', 'du', path]),
         },
       ],
     }));

@@ -5,7 +5,7 @@
  */
 
 import { listText } from '../../../base/list-text.js';
-import { clusterCommand, commandLine, initialClusterOf } from '../advice.js';
+import { clusterCommand, commandAt, initialClusterOf } from '../advice.js';
 import type { Facts, MemberFacts } from '../facts.js';
 import { failureOf } from '../log-state.js';
 import { knownMembers } from '../member-settings.js';
@@ -32,7 +32,7 @@ import {
   type Step,
   type SymptomRule,
 } from '../verdict.js';
-import { runningMembersFlags } from './log/authors.js';
+import { doctorCommand } from './log/authors.js';
 import { replacementProcedure } from './recovery.js';
 
 /** Reports why a member without data does not join the members that run. */
@@ -118,7 +118,7 @@ function usesDirectoryByLog({ name, directory, log }: Subject, facts: Facts): Pr
 function directoryCheck(name: string, facts: Facts): Step {
   return {
     text: `Run the doctor again with what starts ${name}: its systemd unit, manifest or Compose file, or the output of docker inspect. If there is none, add --log with the server log of a start that has failed`,
-    command: commandLine(['etcdkit', 'doctor', '--settings=FILE', ...runningMembersFlags(facts)]),
+    command: doctorCommand(facts, '--settings=FILE'),
   };
 }
 
@@ -305,7 +305,11 @@ export const emptyDirectories: SymptomRule = (facts, causes) =>
       next: [
         {
           text: "To find out why, add the member's settings, its server log and the endpoints of the running members",
-          command: `${commandLine(['etcdkit', 'doctor', path, ...facts.connectionFlags])} --settings=FILE --log=FILE --endpoints=OTHER_MEMBERS`,
+          command: commandAt(
+            facts,
+            ['doctor', path, '--settings=FILE', '--log=FILE'],
+            ['OTHER_MEMBERS'],
+          ),
           optional: true,
         },
       ],

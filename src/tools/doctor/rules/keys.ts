@@ -4,7 +4,7 @@
  */
 
 import { listText } from '../../../base/list-text.js';
-import { clusterCommand } from '../advice.js';
+import { clusterCommand, fileCommand } from '../advice.js';
 import type { Facts } from '../facts.js';
 import { areAllEqual, areComparable, hashesDiffer, positionsConflict } from '../key-comparison.js';
 import { answering, nameOf, votersOf } from '../member-state.js';
@@ -73,7 +73,7 @@ function majorityPremise(facts: Facts, split: Split | undefined): Premise {
       claim: 'which side is right: a damaged member may have passed its keys on to a majority',
       check: {
         text: 'Stop the members, and run the doctor to check their databases against their WALs',
-        command: 'etcdkit doctor DATA_DIR OTHER_DATA_DIR',
+        command: fileCommand(['doctor', 'DATA_DIR', 'OTHER_DATA_DIR']),
       },
     };
   }
@@ -83,7 +83,7 @@ function majorityPremise(facts: Facts, split: Split | undefined): Premise {
     claim: 'which side is right: no majority has the same hash',
     check: {
       text: 'Start any member that is down, and run the doctor again. If the tie remains, stop the members, and run the doctor to check their databases against their WALs',
-      command: 'etcdkit doctor DATA_DIR OTHER_DATA_DIR',
+      command: fileCommand(['doctor', 'DATA_DIR', 'OTHER_DATA_DIR']),
     },
   };
 }

@@ -50,11 +50,7 @@ function replaceFromLog(author: Author, facts: Facts, { kind }: Failure): readon
   const areUrlsKnown = [own, ...peers].every(({ peerUrls }) => peerUrls.length > 0);
   if (!mayHaveQuorum || !areUrlsKnown || log.name === undefined) return [examine];
   const others = peers.map((peer): MemberFacts => ({ isLearner: false, ...peer, clientUrls: [] }));
-  const reported: Facts = {
-    ...facts,
-    members: isRemoved ? others : [...others, own],
-    connectionFlags: ['--endpoints=OTHER_MEMBERS', ...facts.connectionFlags],
-  };
+  const reported: Facts = { ...facts, members: isRemoved ? others : [...others, own] };
   const conditional = allOrNothing(
     {
       text: `Only if both are true, ${isRemoved ? `add ${name} again` : `replace ${name}`} with the next steps`,

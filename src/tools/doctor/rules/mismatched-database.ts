@@ -1,5 +1,6 @@
 /** The rules for a member that serves a database which did not match its WAL at the import. */
 
+import { fileCommand } from '../advice.js';
 import type { Facts, ServerFacts } from '../facts.js';
 import { eventText } from '../log-state.js';
 import { answering, serverName } from '../member-state.js';
@@ -45,7 +46,7 @@ function verdictOn(name: string, evidence: string): Verdict {
     next: [
       {
         text: `Stop ${name} before its WAL is purged, and run the doctor on its data directory`,
-        command: 'etcdkit doctor DATA_DIR',
+        command: fileCommand(['doctor', 'DATA_DIR']),
       },
     ],
   };

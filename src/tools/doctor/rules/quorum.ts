@@ -6,7 +6,7 @@
 
 import { counted } from '../../../base/counted.js';
 import { listText } from '../../../base/list-text.js';
-import { clusterCommand, commandLine, OTHER_FLAGS, startCommand } from '../advice.js';
+import { clusterCommand, commandLine, fileCommand, OTHER_FLAGS, startCommand } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { answering, isDown, isSilent, successorOf } from '../member-state.js';
 import { platformOf } from '../platform.js';
@@ -142,7 +142,7 @@ function withoutMajority(facts: Facts, causes: readonly DraftVerdict[]): DraftVe
   );
   const names = listText(learners.map(({ name }) => name));
   const paths = facts.directories.map(({ path }) => path);
-  const pick = ['etcdkit', 'pick-survivor', ...(paths.length > 0 ? paths : ['DATA_DIR'])];
+  const pick = ['pick-survivor', ...(paths.length > 0 ? paths : ['DATA_DIR'])];
   const promotions = learners.map(({ name, member }): Step => {
     const servers = running.flatMap(({ server }) => server ?? []);
     return {
@@ -172,7 +172,7 @@ function withoutMajority(facts: Facts, causes: readonly DraftVerdict[]): DraftVe
       ...promotions,
       {
         text: 'Only if the data of most members is lost for good: stop the others, and continue with the most up-to-date one',
-        command: commandLine(pick),
+        command: fileCommand(pick),
         optional: true,
       },
     ],
@@ -258,7 +258,7 @@ function memberDown(facts: Facts, subject: Member, spare: number): DraftVerdict 
   }
   return {
     ...verdict,
-    title: `The cause was not found: ${name} ${server !== undefined && isSilent(server) ? 'does not answer' : 'is not running'}`,
+    title: `${name} ${server !== undefined && isSilent(server) ? 'does not answer' : 'is not running'}; the cause was not found`,
     evidence: [...evidence, ...checkedTexts(facts, subject)],
     next: [
       ...moreEvidenceSteps(facts, subject),

@@ -7,8 +7,8 @@
 import { listText } from '../../../base/list-text.js';
 import {
   besideOf,
-  commandLine,
-  endpointsFlag,
+  commandAt,
+  fileCommand,
   installCommand,
   OTHER_FLAGS,
   salvageCommand,
@@ -53,7 +53,7 @@ export function recovery(
   if (lacksWalDirectory !== true || hasSettings) return found;
   const elsewhere = {
     text: 'If the member runs with --wal-dir, its WAL is not lost. Name that directory, and ignore the other steps',
-    command: commandLine(['etcdkit', 'doctor', path, '--wal-dir=WAL_DIR']),
+    command: fileCommand(['doctor', path, '--wal-dir=WAL_DIR']),
     optional: true as const,
   };
   return { ...found, next: [allOrNothing(elsewhere, ...found.next)] };
@@ -163,12 +163,12 @@ function ownerOf(
  */
 function identifySteps(facts: Facts, { path, members, walDirectory }: DirectoryFacts): Step[] {
   const endpoints = members.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
-  const doctor = ['etcdkit', 'doctor', path, ...walFlag(walDirectory), ...endpointsFlag(endpoints)];
+  const doctor = ['doctor', path, ...walFlag(walDirectory)];
   const names = listText(members.map(nameOf), 'or');
   return [
     {
       text: `It belongs to ${names}, and only its WAL recorded which. Replace that member: start it on an empty directory with --join and --replace, or use member remove and member add. While the others run, this prints the commands`,
-      command: commandLine([...doctor, ...facts.connectionFlags]),
+      command: commandAt(facts, doctor, endpoints),
     },
     LAST_RESORT,
   ];

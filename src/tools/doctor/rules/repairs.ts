@@ -5,7 +5,7 @@
  */
 
 import { REPAIR_NOTICES } from '../../../protocol/net/repair-notice.js';
-import { commandLine } from '../advice.js';
+import { commandAt, fileCommand } from '../advice.js';
 import type { Facts, ServerFacts } from '../facts.js';
 import { serverName } from '../member-state.js';
 import { procedure } from '../procedure.js';
@@ -56,7 +56,7 @@ function repair(facts: Facts, server: ServerFacts): DraftVerdict {
       next: [restoreClusterProcedure(NEW_DIRECTORY, own, members)],
     };
   }
-  const words = ['etcdkit', 'doctor', endpoint, 'OTHER_ENDPOINT', ...facts.connectionFlags];
+  const withOthers = commandAt(facts, ['doctor', endpoint, 'OTHER_ENDPOINT'], []);
   const { servers } = facts;
   // A server that is repairing its files does not list the members. So the cluster may have intact
   // members that the doctor does not know of.
@@ -74,11 +74,11 @@ function repair(facts: Facts, server: ServerFacts): DraftVerdict {
             },
             {
               text: 'Once they are stopped, this prints the command for each member, if all are damaged',
-              command: 'etcdkit doctor DATA_DIR...',
+              command: fileCommand(['doctor', 'DATA_DIR...']),
             },
             {
               text: 'If there is another member, leave these running instead, and check that it is up',
-              command: commandLine(words),
+              command: withOthers,
             },
           ],
         ),
@@ -89,7 +89,7 @@ function repair(facts: Facts, server: ServerFacts): DraftVerdict {
   if (facts.members.length === 0) {
     next.push({
       text: 'If that takes a long time, check that the others are running',
-      command: commandLine(words),
+      command: withOthers,
     });
   }
   return { ...verdict, next: state === 'intact' ? next : [...next, LAST_RESORT] };

@@ -4,7 +4,7 @@
  */
 
 import { listText } from '../../../base/list-text.js';
-import { commandLine, OTHER_FLAGS, startCommand } from '../advice.js';
+import { commandAt, fileCommand, OTHER_FLAGS, startCommand } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { nameOf } from '../member-state.js';
 import { platformOf } from '../platform.js';
@@ -132,11 +132,11 @@ function remedy(facts: Facts, { group, expected, outsider }: Split): readonly Ad
   const [{ members, path }] = group;
   const compare: Step = {
     text: 'Compare their keys, and choose the cluster to keep',
-    command: commandLine(['etcdkit', 'diff', path, outsider.path]),
+    command: fileCommand(['diff', path, outsider.path]),
   };
   const askAgain: Step = {
     text: 'Start only the members of that cluster. Once they are serving, run the doctor on them and the other directories',
-    command: 'etcdkit doctor DATA_DIR --endpoints=RUNNING_MEMBERS',
+    command: commandAt(facts, ['doctor', 'DATA_DIR'], ['RUNNING_MEMBERS']),
     optional: true,
   };
   const voters = members.filter(({ isLearner }) => !isLearner);

@@ -5,6 +5,7 @@
 
 import { counted } from '../../../base/counted.js';
 import { durationText } from '../../../base/period.js';
+import { clusterCommand } from '../advice.js';
 import type { ServerStatus } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import type { Rule } from '../verdict.js';
@@ -63,7 +64,7 @@ export const laggingStandby: Rule = (facts) => {
   const isSourceAlive = evidence.some((text) => /refuses the user|database is full/.test(text));
   const takeOver = {
     text: 'Only if the source is permanently lost, fail over',
-    command: 'etcdkit promote --source-is-lost',
+    command: clusterCommand(facts, ['promote', '--source-is-lost']),
   };
   return [
     {
@@ -97,7 +98,7 @@ export const savedCopies: Rule = (facts) => {
       next: [
         {
           text: 'Compare each file with the cluster, on its machine',
-          command: 'etcdkit diff FILE ENDPOINT',
+          command: clusterCommand(facts, ['diff', '--from=FILE']),
         },
         { text: 'Write the missing keys again, and delete the file' },
       ],

@@ -5,7 +5,7 @@
  */
 
 import { listText } from '../../../base/list-text.js';
-import { commandLine, endpointsFlag, OTHER_FLAGS, startCommand } from '../advice.js';
+import { commandAt, OTHER_FLAGS, startCommand } from '../advice.js';
 import type { Facts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import { kubectl, logCommand, platformOf } from '../platform.js';
@@ -61,15 +61,17 @@ export function moreEvidenceSteps(facts: Facts, subject: Subject | undefined): r
   if (log?.isOfEtcd && settings !== undefined) return [];
   const named = facts.servers.filter(({ isNamed }) => isNamed).map(({ endpoint }) => endpoint);
   const isInFlags = facts.connectionFlags.some((flag) => /^--(kubeadm|static-pod)/.test(flag));
-  const doctor = commandLine([
-    ...['etcdkit', 'doctor'],
-    ...(directory && !settings ? [directory.path] : []),
-    ...(settings && !isInFlags ? [`--settings=${settings.file}`] : []),
-    ...(log?.isOfEtcd ? ['--settings=FILE'] : []),
-    `--log=${log?.isOfEtcd ? log.source : '-'}`,
-    ...endpointsFlag(named),
-    ...facts.connectionFlags,
-  ]);
+  const doctor = commandAt(
+    facts,
+    [
+      'doctor',
+      ...(directory && !settings ? [directory.path] : []),
+      ...(settings && !isInFlags ? [`--settings=${settings.file}`] : []),
+      ...(log?.isOfEtcd ? ['--settings=FILE'] : []),
+      `--log=${log?.isOfEtcd ? log.source : '-'}`,
+    ],
+    named,
+  );
   if (log?.isOfEtcd) {
     const text =
       'Its settings may say more: on its machine, name its manifest, unit, configuration file or file of variables';

@@ -1,7 +1,7 @@
 /** The rules for alarms and clocks in server logs. A member that answers is asked instead. */
 
 import { isOfSeries } from '../../../../base/release.js';
-import { commandLine } from '../../advice.js';
+import { commandAt } from '../../advice.js';
 import type { AlarmKind, Facts } from '../../facts.js';
 import type { LogEvent } from '../../log-facts.js';
 import { eventText, isCurrent, isLasting } from '../../log-state.js';
@@ -28,8 +28,8 @@ function currentAlarms(facts: Facts, kind: AlarmKind): { author: Author; event: 
   });
 }
 
-function liveDoctor({ connectionFlags }: Facts): string {
-  return commandLine(['etcdkit', 'doctor', '--endpoints=ALL_MEMBERS', ...connectionFlags]);
+function liveDoctor(facts: Facts): string {
+  return commandAt(facts, ['doctor'], ['ALL_MEMBERS']);
 }
 
 function corruption(facts: Facts): readonly Verdict[] {

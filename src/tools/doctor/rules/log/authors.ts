@@ -1,6 +1,6 @@
 /** Relates server logs to members, and to what the doctor has observed for itself. */
 
-import { commandLine } from '../../advice.js';
+import { commandAt, fileCommand } from '../../advice.js';
 import type { Facts } from '../../facts.js';
 import type { LogFacts } from '../../log-facts.js';
 import {
@@ -100,7 +100,7 @@ export function healthCommand(author: Author, facts: Facts): string {
   if (platform?.kind === 'talos') return 'talosctl -n ALL_CONTROL_PLANE_NODES etcd status';
   if (platform?.kind === 'pod' && pod)
     return kubectl(platform, 'exec', pod.name, '--', 'etcdctl', ...words);
-  return commandLine(['etcdkit', ...words, '--endpoints=OTHER_MEMBERS', ...facts.connectionFlags]);
+  return commandAt(facts, words, ['OTHER_MEMBERS']);
 }
 
 /** Returns the step that lets the doctor observe what a log only reports. */
@@ -111,26 +111,21 @@ export function examineStep(
   return {
     text: `Run the doctor on the data directory of ${name}, or a copy of it, together with the running members. It then prints the repair with the least data loss`,
     // The path in a log may be that of a container.
-    command: commandLine([
-      'etcdkit',
-      'doctor',
-      directory?.path ?? 'DATA_DIR',
-      ...runningMembersFlags(facts),
-    ]),
+    command: doctorCommand(facts, directory?.path ?? 'DATA_DIR'),
   };
 }
 
-/** Returns the flags with which the doctor examines the running members again. */
-export function runningMembersFlags(facts: Facts): string[] {
+/** Returns the command with which the doctor examines `subject` and the running members. */
+export function doctorCommand(facts: Facts, subject: string): string {
   const endpoints = answering(facts).map(({ endpoint }) => endpoint);
-  return [`--endpoints=${endpoints.join() || 'ALL_MEMBERS'}`, ...facts.connectionFlags];
+  return commandAt(facts, ['doctor', subject], endpoints.length > 0 ? endpoints : ['ALL_MEMBERS']);
 }
 
 /** Returns the step that gives the doctor the logs of further members. */
 export function moreLogsStep(whose: string): Step {
   return {
     text: `Give the doctor the server log of ${whose} too`,
-    command: 'etcdkit doctor --log=DIRECTORY_WITH_ALL_LOGS',
+    command: fileCommand(['doctor', '--log=DIRECTORY_WITH_ALL_LOGS']),
     optional: true,
   };
 }

@@ -5,7 +5,7 @@
 
 import { listText } from '../../../../base/list-text.js';
 import { minorOf } from '../../../../base/release.js';
-import { commandLine } from '../../advice.js';
+import { commandAt } from '../../advice.js';
 import type { Facts } from '../../facts.js';
 import {
   failureOf,
@@ -133,12 +133,7 @@ function changedPeerUrl({ name, log }: Author, facts: Facts): Verdict | undefine
     next: [
       {
         text: 'Give it its old URL back. Or, if the others have quorum and can use the new URL, tell them',
-        command: commandLine([
-          'etcdkit',
-          ...words,
-          '--endpoints=OTHER_MEMBERS',
-          ...facts.connectionFlags,
-        ]),
+        command: commandAt(facts, words, ['OTHER_MEMBERS']),
       },
     ],
   };
