@@ -82,6 +82,8 @@ export class ShownSource {
   readonly separator: KeyText;
   readonly decoding: DecodeOptions;
   readonly index: ChangeIndex;
+  /** Rises when the history is replaced. What is cached of the source belongs to one value of it. */
+  history = 0;
   /** Undefined until it has been read. */
   chronology: Chronology | undefined;
   /** Grows each time the times have been read, so that the page knows when to draw again. */
@@ -133,6 +135,7 @@ export class ShownSource {
     const revisions = await this.keys.revisions();
     if (revisions.current < this.#current) {
       // The cluster has been restored.
+      this.history++;
       this.timelineFlags = [];
       this.index.forget();
       this.chronology = this.#times = this.#near = this.#shown = this.#firstRevision = undefined;

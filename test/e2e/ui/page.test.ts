@@ -92,7 +92,7 @@ describe.skipIf(!hasChromium)('the page in Chromium', () => {
     await textOf(page, '.detail h2').toBe('/script/b');
   });
 
-  it('follows the value of an open key, and says that the list is older', async () => {
+  it('follows the value of an open key, and the list', async () => {
     await scene.client.put('/live/color', 'value-green');
     const page = await open('#/keys?key=/live/color');
     await textOf(page, '.value').toBe('value-green');
@@ -100,7 +100,6 @@ describe.skipIf(!hasChromium)('the page in Chromium', () => {
     await scene.client.put('/live/added', '');
     await textOf(page, '.value').toBe('value-blue');
     await textOf(page, '.detail .rows').toContain('value-blue');
-    await page.getByRole('button', { name: 'Refresh' }).click();
     await textOf(page, '.tree').toContain('added');
     await scene.client.delete('/live/color');
     await textOf(page, '.detail').toContain('does not exist now');

@@ -39,6 +39,13 @@ export interface Overview {
   readonly prefix: string;
   readonly separator: string;
   readonly showsSecrets: boolean;
+  /**
+   * A counter that rises when the source's history is replaced, as by a restore. The same revisions
+   * may then stand for other changes.
+   */
+  readonly history: number;
+  /** A text that changes with the sizes of a cluster's databases, which a defrag changes too. */
+  readonly storage: string;
   /** Undefined if the keys cannot be read now. */
   readonly revisions: { readonly current: number; readonly compacted: number } | undefined;
   /**

@@ -81,7 +81,7 @@ interface BodyProps {
 /** The command that takes a change back, and its difference. */
 export function ChangeBody({ query, showsSummary }: BodyProps) {
   return (
-    <Loaded answer={useAnswer('change', query)}>
+    <Loaded answer={useAnswer('change', query, { cost: 'paced' })}>
       {({ change, diff, notes, takeBack }) => (
         <>
           {showsSummary && <ChangeSummary change={change} />}

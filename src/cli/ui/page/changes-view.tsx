@@ -53,21 +53,19 @@ export function ChangesView({ overview, query }: ViewProps) {
   const [, first, last] = /^(\d+)-(\d+)$/.exec(query.span ?? '') ?? [];
   const selected = first && last ? { from: Number(first), to: Number(last) } : undefined;
   const { timesVersion, revisions } = overview;
-  // `useAnswer` fetches again whenever its last argument changes. This value changes when the
-  // server has learned more times, and also at each new revision if the period reaches up to now.
-  const liveVersion = `${timesVersion} ${to === undefined && revisions?.current}`;
+  const hasEnded = Number(to) <= (revisions?.current ?? 0);
   const activity = useAnswer(
     'activity',
     { prefix, namespace, from, to, axis, routine },
-    liveVersion,
+    { isPast: hasEnded, version: timesVersion },
   );
   const listed = selected ? { from: first, to: last, whole: '1' } : { from, to };
   // New revisions do not affect a selected span, or an older page of the list.
-  const isListFixed = selected !== undefined || before !== undefined;
+  const isListFixed = hasEnded || selected !== undefined || before !== undefined;
   const list = useAnswer(
     'changes',
     { prefix, namespace, ...listed, before, routine },
-    isListFixed ? timesVersion : liveVersion,
+    { isPast: isListFixed, version: timesVersion },
   );
   const isOpen = key !== undefined && rev !== undefined;
   // Heartbeats raise the revision all the time, but belong to no action. So the actions are fetched
@@ -75,7 +73,7 @@ export function ChangesView({ overview, query }: ViewProps) {
   const actions = useAnswer(
     'actions',
     list.data && !isOpen ? { prefix, namespace, ...listed, before } : undefined,
-    `${timesVersion} ${list.data?.changes[0]?.revision}`,
+    { isPast: true, version: `${timesVersion} ${list.data?.changes[0]?.revision}` },
   );
   const prefixLink = (prefix: string) => linkWith({ prefix, before: undefined });
   const isCustom = to !== undefined || WINDOWS.every(([value]) => value !== from);

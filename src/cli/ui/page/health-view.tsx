@@ -1,4 +1,3 @@
-import { useState } from 'preact/hooks';
 import type { Health, Member } from './api.js';
 import { FindingItem } from './finding.js';
 import { Incidents } from './incidents.js';
@@ -9,17 +8,16 @@ import { useAnswer } from './use-answer.js';
 
 /** The Health view of `etcdkit ui`: the findings and incidents of `doctor`, and the members. */
 export function HealthView({ overview, query }: ViewProps) {
-  // The counter is a part of the request, so raising it makes the page ask again.
-  const [round, setRound] = useState(0);
+  const answer = useAnswer('health', {}, { cost: 'dear' });
   return (
-    <Loaded answer={useAnswer('health', { round: String(round) })} waiting="Examining…">
+    <Loaded answer={answer} waiting="Examining…">
       {(health) => (
         <>
           <section class="card" aria-labelledby="findings">
             <div class="bar">
               <h2 id="findings">Findings</h2>
               {overview.kind !== 'logs' && (
-                <button type="button" onClick={() => setRound(round + 1)}>
+                <button type="button" onClick={answer.refresh}>
                   Examine again
                 </button>
               )}

@@ -138,12 +138,12 @@ function ChangesDuring({
   readonly incident: ShownIncident;
   readonly prefix: string;
 }) {
-  const last = useAnswer('point', { at: new Date(incident.end).toISOString() });
+  const last = useAnswer('point', { at: new Date(incident.end).toISOString() }, { isPast: true });
   const period = last.data && {
     from: new Date(incident.start - LEAD_MILLIS).toISOString(),
     to: String(last.data.latest),
   };
-  const list = useAnswer('changes', period && { prefix, ...period });
+  const list = useAnswer('changes', period && { prefix, ...period }, { isPast: true });
   // That a source has no times, or no longer has that period, is no fault.
   if (last.failure)
     return <p class="note">They are not known: {printable(last.failure.message)}.</p>;

@@ -22,10 +22,17 @@ interface KeyDetailProps {
  * The right half of the Keys view of `etcdkit ui`: the value and the history of the selected key.
  */
 export function KeyDetail({ name: key, at, opened, routine, since, overview }: KeyDetailProps) {
-  const state = useAnswer('value', { key, rev: at, routine }, at ?? overview.revisions?.current);
+  const state = useAnswer('value', { key, rev: at, routine }, { isPast: at !== undefined });
   const version = `${overview.timesVersion > 0} ${state.data?.value?.modRevision}`;
   const isAnswered = state.data ?? state.failure;
-  const history = useAnswer('history', isAnswered && { key, from: since }, version);
+  // The revision of a current value tells when the history has grown. A key without one may have
+  // been put and deleted again between two polls.
+  const isPast = at === undefined && state.data?.value !== undefined;
+  const history = useAnswer('history', isAnswered && { key, from: since }, {
+    cost: isPast ? 'cheap' : 'paced',
+    isPast,
+    version,
+  });
   // If the key is deleted, the entry of its deletion in the history starts expanded, because its
   // diff shows the last value.
   const deletion = history.data?.changes.find(({ revision }) => revision <= Number(at ?? Infinity));

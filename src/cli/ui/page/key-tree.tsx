@@ -45,7 +45,11 @@ interface LevelProps {
 
 function Level({ tree, prefix, isTop }: LevelProps) {
   const { rev, since, compacted } = tree;
-  const { data, failure } = useAnswer('deleted', { prefix, rev, from: since });
+  const { data, failure } = useAnswer(
+    'deleted',
+    { prefix, rev, from: since },
+    { isPast: rev !== undefined },
+  );
   return (
     <div class={isTop ? 'tree' : 'level'}>
       <Entries tree={tree} prefix={prefix} deleted={data} rev={rev} />
@@ -74,8 +78,10 @@ interface EntriesProps extends LevelProps {
 /** Shows one page of the rows of a level. After a click on "More keys", it adds the next page. */
 function Entries({ tree, prefix, deleted, rev, from = '' }: EntriesProps) {
   const [showsNext, setShowsNext] = useState(false);
+  // The further pages belong to the revision of the first, so a renewal would close them.
+  const cost = showsNext ? 'dear' : 'paced';
   return (
-    <Loaded answer={useAnswer('level', { prefix, rev, from })}>
+    <Loaded answer={useAnswer('level', { prefix, rev, from }, { cost, isPast: rev !== undefined })}>
       {({ entries, next, revision }) => {
         const merged = new Map<string, Entry>(
           entries.map((live) => [live.name, { ...live, live }]),

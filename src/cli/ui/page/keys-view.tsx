@@ -1,4 +1,4 @@
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { Point } from './api.js';
 import { KeyDetail } from './key-detail.js';
 import { KeyTree } from './key-tree.js';
@@ -6,7 +6,7 @@ import { Loaded, moveFocus, Notes } from './parts.js';
 import type { Query } from './query.js';
 import { linkWith, navigate, type ViewProps } from './route.js';
 import { countText, fromBytes, printable, shownKey, timeText, toBytes, withZone } from './text.js';
-import { useAnswer } from './use-answer.js';
+import { refreshAll, useAnswer } from './use-answer.js';
 
 /** The names of the form's fields, which are also the parameters of the URL. */
 const FIELDS = ['q', 'regexp', 'past', 'at'];
@@ -17,9 +17,9 @@ const FIELDS = ['q', 'regexp', 'past', 'at'];
  */
 export function KeysView({ overview, query }: ViewProps) {
   const { at, q, key, open, since } = query;
-  // Raising this counter makes the whole view fetch its answers again.
-  const [reads, setReads] = useState(0);
-  const point = useAnswer('point', at === undefined ? undefined : { at: withZone(at) }, reads);
+  const point = useAnswer('point', at === undefined ? undefined : { at: withZone(at) }, {
+    isPast: true,
+  });
   const form = useRef<HTMLFormElement>(null);
   // Reset the form to the URL's parameters whenever they change, as with the browser's Back button.
   useLayoutEffect(() => form.current?.reset(), [q, at, query.regexp, query.past]);
@@ -29,11 +29,11 @@ export function KeysView({ overview, query }: ViewProps) {
     const changed = Object.fromEntries(
       FIELDS.map((name) => [name, toBytes(String(typed.get(name) ?? ''))]),
     );
-    if (linkWith(changed) === location.hash) setReads(reads + 1);
+    if (linkWith(changed) === location.hash) refreshAll();
     else navigate({ ...changed, version: undefined });
   };
   const keys = (rev: string | undefined) => (
-    <div class="columns" key={reads}>
+    <div class="columns">
       <section class="card listing" aria-label="Keys" onKeyDown={moveFocus}>
         {q === undefined ? (
           <KeyTree
@@ -47,13 +47,6 @@ export function KeysView({ overview, query }: ViewProps) {
           />
         ) : (
           <Matches query={query} rev={rev} />
-        )}
-        {rev === undefined && (
-          <Outdated
-            key={q}
-            current={overview.revisions?.current}
-            onRefresh={() => setReads(reads + 1)}
-          />
         )}
       </section>
       <section class="card detail" aria-label="Selected key">
@@ -113,29 +106,6 @@ export function KeysView({ overview, query }: ViewProps) {
   );
 }
 
-/**
- * Offers a refresh once the cluster has moved past the revision of the list. Listing keys is too
- * costly to repeat at every revision.
- */
-function Outdated({
-  current,
-  onRefresh,
-}: {
-  readonly current: number | undefined;
-  readonly onRefresh: () => void;
-}) {
-  const [listed] = useState(current);
-  if (listed === undefined || listed === current) return null;
-  return (
-    <p class="note outdated">
-      This list may lack the changes after revision {listed}.{' '}
-      <button type="button" onClick={onRefresh}>
-        Refresh
-      </button>
-    </p>
-  );
-}
-
 function PointNote({ point: { revision, latest, time } }: { readonly point: Point }) {
   const written = timeText(time);
   return (
@@ -157,7 +127,14 @@ function PointNote({ point: { revision, latest, time } }: { readonly point: Poin
 function Matches({ query, rev }: { readonly query: Query; readonly rev: string | undefined }) {
   const { q, regexp, past } = query;
   return (
-    <Loaded answer={useAnswer('search', { q, regexp, past, rev })} waiting="Searching…">
+    <Loaded
+      answer={useAnswer(
+        'search',
+        { q, regexp, past, rev },
+        { cost: 'dear', isPast: rev !== undefined },
+      )}
+      waiting="Searching…"
+    >
       {({ matches, hasMore, notes }) => (
         <>
           <div class="bar">

@@ -1,22 +1,21 @@
+import { QueryClientProvider } from '@tanstack/preact-query';
 import { type FunctionComponent, render } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useReducer, useRef, useState } from 'preact/hooks';
 import type { Overview } from './api.js';
 import { ChangesView } from './changes-view.js';
 import { HealthView } from './health-view.js';
 import { KeysView } from './keys-view.js';
-import { Loaded, Problem } from './parts.js';
+import { Loaded, Problem, useNow } from './parts.js';
 import type { Query } from './query.js';
 import { linkTo, useRoute, type ViewProps } from './route.js';
 import { SpaceView } from './space-view.js';
 import { printable } from './text.js';
-import { useAnswer } from './use-answer.js';
+import { LAG_MILLIS, PollContext, queryClient, usePoll } from './use-answer.js';
 
 /*
  * The entry point of the page that `etcdkit ui` serves to the browser. It draws the header, polls
  * the server for the overview of the source, and shows the view that the URL names.
  */
-
-const POLL_MILLIS = 2000;
 
 type View = readonly [path: string, title: string, FunctionComponent<ViewProps>];
 const FIRST_VIEW: View = ['changes', 'Changes', ChangesView];
@@ -37,14 +36,9 @@ const KINDS: Readonly<Record<Overview['kind'], string>> = {
 
 function Page() {
   const { view, query } = useRoute();
-  const [polls, setPolls] = useState(0);
   const [isPaused, setPaused] = useState(false);
-  useEffect(() => {
-    const poll = () => !isPaused && !document.hidden && setPolls((count) => count + 1);
-    const timer = setInterval(poll, POLL_MILLIS);
-    return () => clearInterval(timer);
-  }, [isPaused]);
-  const answer = useAnswer('overview', {}, polls);
+  const [stalePanes, countStale] = useReducer((count: number, added: number) => count + added, 0);
+  const { answer, poll } = usePoll(isPaused, countStale);
   const { data: overview } = answer;
   const views = overview?.kind === 'logs' ? [HEALTH_VIEW] : VIEWS;
   const [shown, title, View] = views.find(([path]) => path === view) ?? views[0] ?? FIRST_VIEW;
@@ -54,9 +48,9 @@ function Page() {
   // The tab Changes returns to the period that was last shown, which at first is that of `--since`.
   const period = useRef<Query>({});
   if (shown === 'changes') period.current = { from: query.from, to: query.to };
-  const isDisconnected = answer.failure !== undefined || overview?.failure !== undefined;
+  const isCurrent = stalePanes === 0 && poll.failedAt < poll.polledAt;
   return (
-    <>
+    <PollContext.Provider value={poll}>
       <header>
         <h1>etcdkit</h1>
         <nav class="views" aria-label="Views">
@@ -72,13 +66,11 @@ function Page() {
         </nav>
         {overview && <SourceFacts overview={overview} />}
         {overview?.kind === 'cluster' && (
-          <button
-            type="button"
-            class={isPaused || isDisconnected ? 'pulse' : 'pulse live'}
+          <Pulse
+            isPaused={isPaused}
+            confirmedAt={isCurrent ? poll.polledAt : undefined}
             onClick={() => setPaused(!isPaused)}
-          >
-            {isPaused ? 'Resume' : 'Pause'}
-          </button>
+          />
         )}
       </header>
       <main>
@@ -91,7 +83,30 @@ function Page() {
           )}
         </Loaded>
       </main>
-    </>
+    </PollContext.Provider>
+  );
+}
+
+interface PulseProps {
+  readonly isPaused: boolean;
+  /** When a poll found all that is shown to be current. Undefined if the last one did not. */
+  readonly confirmedAt: number | undefined;
+  readonly onClick: () => void;
+}
+
+/** The button that pauses the page. Its dot is green only while all that is shown is current. */
+function Pulse({ isPaused, confirmedAt = 0, onClick }: PulseProps) {
+  // A cluster that hangs makes the poll hang too, so the dot has its own clock.
+  const isLive = useNow() - confirmedAt < LAG_MILLIS && !isPaused;
+  return (
+    <button
+      type="button"
+      class={isLive ? 'pulse live' : 'pulse'}
+      title={isLive ? 'All that is shown is current' : 'Some of what is shown may be outdated'}
+      onClick={onClick}
+    >
+      {isPaused ? 'Resume' : 'Pause'}
+    </button>
   );
 }
 
@@ -137,4 +152,9 @@ function Warnings({ overview }: { readonly overview: Overview }) {
   );
 }
 
-render(<Page />, document.body.appendChild(document.createElement('div')));
+render(
+  <QueryClientProvider client={queryClient}>
+    <Page />
+  </QueryClientProvider>,
+  document.body.appendChild(document.createElement('div')),
+);

@@ -1,8 +1,8 @@
 import type { ComponentChildren } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { useEffect, useReducer, useRef, useState } from 'preact/hooks';
 import type { Failure, Overview, TakeBack } from './api.js';
 import { linkWith } from './route.js';
-import { printable, shownKey } from './text.js';
+import { ageText, printable, shownKey } from './text.js';
 import type { Answer } from './use-answer.js';
 
 /*
@@ -24,7 +24,10 @@ interface LoadedProps<Data> {
   readonly children: (data: Data) => ComponentChildren;
 }
 
-/** Shows a waiting text until the server has answered, and then the answer or the failure. */
+/**
+ * Shows a waiting text until the server has answered, and then the answer or the failure. An
+ * outdated answer gets its age, and a button that asks again.
+ */
 export function Loaded<Data>({ answer, waiting = 'Reading…', children }: LoadedProps<Data>) {
   const { data, failure } = answer;
   if (data === undefined && failure === undefined) {
@@ -37,8 +40,31 @@ export function Loaded<Data>({ answer, waiting = 'Reading…', children }: Loade
   return (
     <>
       {failure && <Problem failure={failure} />}
+      {data !== undefined && answer.isOutdated && <Age answer={answer} />}
       {data !== undefined && children(data)}
     </>
+  );
+}
+
+/** Returns the time, and draws the component again each second while the page is visible. */
+export function useNow(): number {
+  const [, tick] = useReducer<number, void>((count) => count + 1, 0);
+  useEffect(() => {
+    const timer = setInterval(() => document.hidden || tick(), 1000);
+    return () => clearInterval(timer);
+  }, []);
+  return Date.now();
+}
+
+function Age({ answer }: { readonly answer: Answer<unknown> }) {
+  const { askedAt = 0, isAsking, refresh } = answer;
+  return (
+    <p class="note outdated">
+      This was read {ageText(useNow() - askedAt)} ago, and may be outdated.{' '}
+      <button type="button" onClick={refresh}>
+        {isAsking ? 'Reading…' : 'Refresh'}
+      </button>
+    </p>
   );
 }
 

@@ -28,7 +28,7 @@ function nameOf({ name, isRest }: Usage, parent: string): string {
  */
 export function SpaceView({ overview, query }: ViewProps) {
   const { prefix = overview.prefix, history } = query;
-  const answer = useAnswer('space', { prefix, history });
+  const answer = useAnswer('space', { prefix, history }, { cost: history ? 'dear' : 'paced' });
   const isCluster = overview.kind === 'cluster';
   return (
     <section class="card" aria-label="Space">

@@ -59,6 +59,12 @@ export function spanText({ from, to }: Span): string {
   return from === to ? `revision ${from}` : `revisions ${from} to ${to}`;
 }
 
+export function ageText(millis: number): string {
+  const seconds = Math.max(1, Math.round(millis / 1000));
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`;
+}
+
 // The Swedish locale is used because it writes dates and times as ISO 8601 does.
 const dayOf = (millis: number): string => new Date(millis).toLocaleDateString('sv');
 
