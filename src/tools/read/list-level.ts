@@ -53,6 +53,10 @@ export interface LevelOptions extends OperationOptions {
   readonly to?: KeyText | undefined;
   /** Maximum number of entries. Default: 1000. */
   readonly limit?: number | undefined;
+  /** The entries also end once this many keys or bytes have been read. */
+  readonly budget?: { readonly keys: number; readonly bytes: number } | undefined;
+  /** Returns the bytes that a key counts for. Default: those of the key and its value. */
+  readonly sizeOf?: ((keyValue: KeyValue, valueBytes: number) => number) | undefined;
   /** Whether to fetch all values from a cluster, so that no size is an estimate. */
   readonly exact?: boolean | undefined;
   /**
@@ -181,8 +185,6 @@ async function listCluster(
   return tally.level(revision);
 }
 
-type Facts = Pick<KeyValue, 'modRevision' | 'lease'>;
-
 interface Counted extends Omit<LevelEntry, 'keys' | 'bytes' | 'isEstimate'> {
   read: number;
   unread: number;
@@ -201,9 +203,14 @@ class Tally {
   readonly #parent: KeyText;
   readonly #limit: number;
   readonly #entries: Counted[] = [];
+  readonly #budget: LevelOptions['budget'];
+  readonly #sizeOf: LevelOptions['sizeOf'];
+  #readKeys = 0;
   #next: KeyText | undefined;
 
-  constructor({ prefix, separator = '/', limit = DEFAULT_ENTRIES }: LevelOptions) {
+  constructor({ prefix, separator = '/', limit = DEFAULT_ENTRIES, budget, sizeOf }: LevelOptions) {
+    this.#budget = budget;
+    this.#sizeOf = sizeOf;
     this.#separator = separator;
     this.#parent = directoryOf(prefix, separator);
     this.#limit = limit;
@@ -214,17 +221,13 @@ class Tally {
   }
 
   /** Returns false if the key begins an entry beyond the limit. */
-  add(
-    key: KeyText,
-    valueBytes: number,
-    { modRevision, lease }: Facts,
-    keyValue?: KeyValue,
-  ): boolean {
+  add(key: KeyText, valueBytes: number, read: KeyValue, keyValue?: KeyValue): boolean {
+    const { modRevision, lease } = read;
     const directory = this.directoryOf(key);
     const name = directory ?? key;
     let entry = this.#entries.at(-1);
     if (entry?.name !== name) {
-      if (this.#entries.length >= this.#limit) {
+      if (this.#entries.length >= this.#limit || this.#isSpent()) {
         this.#next = name;
         return false;
       }
@@ -236,10 +239,17 @@ class Tally {
       this.#entries.push(entry);
     }
     entry.read++;
-    entry.bytes += key.length + valueBytes;
+    const bytes = this.#sizeOf?.(read, valueBytes) ?? key.length + valueBytes;
+    entry.bytes += bytes;
     this.keys++;
-    this.bytes += key.length + valueBytes;
+    this.#readKeys++;
+    this.bytes += bytes;
     return true;
+  }
+
+  #isSpent(): boolean {
+    const budget = this.#budget;
+    return budget !== undefined && (this.#readKeys >= budget.keys || this.bytes >= budget.bytes);
   }
 
   /** Counts further keys of the last entry. */

@@ -33,6 +33,15 @@ export interface CountingSource extends KeySource {
 export interface RunningSource extends KeySource {
   /** Whether a plain watch of some changes would hold up writes (`past/past-reader.ts`). */
   isCostly(range: SourceRange, span: RevisionSpan): Promise<boolean>;
+  /** Describes the database of the member that would send a snapshot. It needs no leader. */
+  databaseState(): Promise<DatabaseState>;
+}
+
+/** What is known about a database without reading it. */
+export interface DatabaseState {
+  /** Changes with each write, compaction and defragmentation. */
+  readonly stamp: string;
+  readonly bytes?: number | undefined;
 }
 
 /**

@@ -11,7 +11,7 @@ import { etcdError, isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { PastAccess } from '../past/past-access.js';
 import { PastReader } from '../past/past-reader.js';
-import type { CountingSource, RunningSource } from './abilities.js';
+import type { CountingSource, DatabaseState, RunningSource } from './abilities.js';
 import { ClusterLookups } from './cluster-lookups.js';
 import type { WitnessMemory } from './lease-renewals.js';
 import {
@@ -154,6 +154,13 @@ export class ClusterSource implements CountingSource, RunningSource {
   async isCostly(range: SourceRange, span: RevisionSpan): Promise<boolean> {
     const { current } = await this.revisions();
     return this.#past.isCostly({ range, ...span, current });
+  }
+
+  async databaseState(): Promise<DatabaseState> {
+    const status = await this.#client.maintenance.status(this.#callOptions());
+    const { header, raftAppliedIndex, dbSize, dbSizeInUse } = status;
+    const stamp = [header?.revision, raftAppliedIndex, dbSize, dbSizeInUse].join();
+    return { stamp, bytes: Number(dbSize) };
   }
 
   async leaseSeconds(ID: bigint): Promise<number | undefined> {

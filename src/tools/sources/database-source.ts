@@ -47,6 +47,8 @@ export interface DatabaseSourceOptions {
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
   /** The backup from which the file was unpacked. */
   readonly backup?: SourceBackup | undefined;
+  /** Whether the file is a copy of a member's database with the later changes of its WAL. */
+  readonly isCaughtUp?: boolean | undefined;
   /** Whether to verify a snapshot's hash while the snapshot is read. Default: false. */
   readonly checksHash?: boolean | undefined;
   /**
@@ -94,6 +96,15 @@ export class DatabaseSource implements UnsortedSource {
 
   get backup(): SourceBackup | undefined {
     return this.#options.backup;
+  }
+
+  get isCaughtUp(): boolean {
+    return this.#options.isCaughtUp === true;
+  }
+
+  /** See {@link ReadableDatabase.read}. */
+  read<T>(work: (database: Database) => Promise<T>): Promise<T> {
+    return this.#database.read(work);
   }
 
   shortfalls(): Shortfall[] {

@@ -91,7 +91,8 @@ async function openCaughtUp(
   const { path = own, leftOut } = caughtUp;
   // The user knows an archive by its own name, not by the directory into which it was unpacked.
   const text = leftOut?.replaceAll(options.path, () => options.original ?? options.path);
-  return openUpTo({ ...options, path }, text ? { kind: 'unconfirmed', text } : undefined);
+  const opened = { ...options, path, isCaughtUp: path === copy };
+  return openUpTo(opened, text ? { kind: 'unconfirmed', text } : undefined);
 }
 
 function mayWrite(logged: LoggedRequest, keys: RangeBounds): boolean {

@@ -308,6 +308,11 @@ export interface Space {
     | { readonly bytes: number; readonly usedBytes: number; readonly compactedBytes: number }
     | undefined;
   readonly notes: readonly string[];
+  /** How long ago the measurement began, and whether the source has changed since. */
+  readonly ageMillis: number;
+  readonly isOutdated: boolean;
+  /** Whether the history could not be measured. A note says why. */
+  readonly hasFailed?: boolean;
 }
 
 export interface Member {

@@ -29,6 +29,18 @@ const VERSION = 4;
 const VALUE = 5;
 const LEASE = 6;
 
+/** Returns the length of {@link encodeKeyValue}'s result, if the value had `valueBytes`. */
+export function keyValueSize(keyValue: KeyValue, valueBytes: number): number {
+  return (
+    optionalBytesFieldSize(keyValue.key.length) +
+    optionalNumberFieldSize(keyValue.createRevision) +
+    optionalNumberFieldSize(keyValue.modRevision) +
+    optionalNumberFieldSize(keyValue.version) +
+    optionalBytesFieldSize(valueBytes) +
+    optionalBigintFieldSize(keyValue.lease)
+  );
+}
+
 /**
  * Encodes a KeyValue for the bucket `key`. The bytes must be identical to those of etcd, because
  * HashKV compares them between members.
@@ -38,14 +50,7 @@ export function encodeKeyValue(
   allocate: (size: number) => Buffer = Buffer.allocUnsafe,
 ): Buffer {
   const { key, createRevision, modRevision, version, value, lease } = keyValue;
-  const size =
-    optionalBytesFieldSize(key.length) +
-    optionalNumberFieldSize(createRevision) +
-    optionalNumberFieldSize(modRevision) +
-    optionalNumberFieldSize(version) +
-    optionalBytesFieldSize(value.length) +
-    optionalBigintFieldSize(lease);
-  const buffer = allocate(size);
+  const buffer = allocate(keyValueSize(keyValue, value.length));
   let offset = writeOptionalBytesField(buffer, 0, KEY, key);
   offset = writeOptionalNumberField(buffer, offset, CREATE_REVISION, createRevision);
   offset = writeOptionalNumberField(buffer, offset, MOD_REVISION, modRevision);

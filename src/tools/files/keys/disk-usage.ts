@@ -73,6 +73,8 @@ export interface DiskUsageOptions {
    * first pass, from which it learns which keys these objects have.
    */
   readonly scan?: SelectionScan | undefined;
+  /** Is told of each row of the keys with the prefix, for a caller that groups them itself. */
+  readonly onRow?: ((key: string, rowClass: RowClass, bytes: number) => void) | undefined;
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
 }
 
@@ -83,29 +85,35 @@ export interface DiskUsageOptions {
  * @throws DatabaseRowError, and any error from `readDatabase`
  */
 export function diskUsage(fs: Fs, path: string, options: DiskUsageOptions): Promise<DiskUsage> {
-  return readDatabase(fs, path, async (database) => {
-    const keyspace = await openKeyspace(database);
-    const { groups, keyPages, rowBytes, compactableBytes } = await measureKeys(
-      database,
-      keyspace,
-      options,
-    );
-    const { otherPages, leases } = await measureOtherBuckets(database);
-    const usedBytes = (META_PAGES + keyPages + otherPages) * database.pageBytes;
-    const keyBytes = keyPages * database.pageBytes;
-    // This estimate assumes that the rows are spread evenly over the pages.
-    const freedBytes = rowBytes === 0 ? 0 : (keyBytes * compactableBytes) / rowBytes;
-    return {
-      ...groups.result(),
-      revision: keyspace.currentRevision,
-      compactRevision: keyspace.compactRevision,
-      fileBytes: database.bytes,
-      usedBytes,
-      compactedBytes: Math.round(usedBytes - freedBytes),
-      keyBytes,
-      leases,
-    };
-  });
+  return readDatabase(fs, path, (database) => databaseUsage(database, options));
+}
+
+/** Like {@link diskUsage}, for a database that is open. */
+export async function databaseUsage(
+  database: Database,
+  options: DiskUsageOptions,
+): Promise<DiskUsage> {
+  const keyspace = await openKeyspace(database);
+  const { groups, keyPages, rowBytes, compactableBytes } = await measureKeys(
+    database,
+    keyspace,
+    options,
+  );
+  const { otherPages, leases } = await measureOtherBuckets(database);
+  const usedBytes = (META_PAGES + keyPages + otherPages) * database.pageBytes;
+  const keyBytes = keyPages * database.pageBytes;
+  // This estimate assumes that the rows are spread evenly over the pages.
+  const freedBytes = rowBytes === 0 ? 0 : (keyBytes * compactableBytes) / rowBytes;
+  return {
+    ...groups.result(),
+    revision: keyspace.currentRevision,
+    compactRevision: keyspace.compactRevision,
+    fileBytes: database.bytes,
+    usedBytes,
+    compactedBytes: Math.round(usedBytes - freedBytes),
+    keyBytes,
+    leases,
+  };
 }
 
 /** The sizes in the bucket `key`. Only `groups` is limited to the keys that the user has chosen. */
@@ -124,7 +132,7 @@ async function measureKeys(
 ): Promise<MeasuredKeys> {
   if (bucket === undefined)
     return { groups: new PrefixGroups(options), keyPages: 0, rowBytes: 0, compactableBytes: 0 };
-  const { by, scan } = options;
+  const { prefix = '', by, scan, onRow } = options;
   const isByObject = by === 'kind' || by === 'namespace';
   // Grouping by kind or namespace needs the prefix under which Kubernetes keeps its objects. A scan
   // finds that prefix by itself. Without one, it is learned from the keys during the first pass.
@@ -158,7 +166,10 @@ async function measureKeys(
       sizes.rowBytes += bytes;
       if (!staysAfterCompaction(row, rowClass, currentRevision)) sizes.compactableBytes += bytes;
       const key = userKeyOf(row);
-      if (selector?.matches(key) !== false) groups.add(key.toString('latin1'), rowClass, bytes);
+      if (selector?.matches(key) === false) continue;
+      const text = key.toString('latin1');
+      groups.add(text, rowClass, bytes);
+      if (onRow !== undefined && text.startsWith(prefix)) onRow(text, rowClass, bytes);
     }
   }
   return { groups, ...sizes };

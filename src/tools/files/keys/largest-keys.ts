@@ -23,11 +23,20 @@ export class LargestKeys<Figures> {
     return this.#uncountedBytes;
   }
 
+  /** Whether another key would make it forget some. */
+  get isFull(): boolean {
+    return this.#keys.size >= this.#maxKeys;
+  }
+
+  [Symbol.iterator](): Iterator<[key: string, figures: Figures]> {
+    return this.#keys.entries();
+  }
+
   /** Returns the figures of a key, to which the caller adds. */
   of(key: string): Figures {
     const known = this.#keys.get(key);
     if (known !== undefined) return known;
-    if (this.#keys.size >= this.#maxKeys) this.#forgetSmallerHalf();
+    if (this.isFull) this.#forgetSmallerHalf();
     const figures = this.#create();
     this.#keys.set(key, figures);
     return figures;

@@ -134,6 +134,12 @@ export interface Source {
    * snapshot.
    */
   path(): Promise<string>;
+  /**
+   * Opens one location as it is now, with the settings of this source, but joined with nothing.
+   * Closing the result frees its temporary files. It is closed with this source at the latest.
+   * @param location default: this source's own
+   */
+  reopen(location?: string): Promise<Source>;
   /** Creates an empty, private directory, which is removed when the source is closed. */
   temporaryDirectory(): Promise<string>;
   /** Replaces the path of an unpacked snapshot in an error's message with the source's name. */
@@ -144,8 +150,11 @@ export interface Source {
 }
 
 /** @throws ToolError, and the errors of `connect` */
-export async function openSource(request: SourceRequest): Promise<Source> {
-  const source = new OpenedSource(request);
+export function openSource(request: SourceRequest): Promise<Source> {
+  return openOrClose(new OpenedSource(request));
+}
+
+async function openOrClose(source: OpenedSource): Promise<Source> {
   try {
     await source.open();
     return source;
@@ -233,8 +242,11 @@ class OpenedSource implements Source {
   #opening: Promise<void> | undefined;
   #directories = 0;
   readonly #opened: KeySource[] = [];
+  readonly #reopened = new Set<Source>();
+  readonly #onClose: (() => void) | undefined;
 
-  constructor(request: SourceRequest) {
+  constructor(request: SourceRequest, onClose?: () => void) {
+    this.#onClose = onClose;
     const { location } = request;
     this.name = typeof location === 'string' ? location : location.name;
     this.#request = request;
@@ -475,6 +487,25 @@ class OpenedSource implements Source {
     return path;
   }
 
+  async reopen(location?: string): Promise<Source> {
+    const { others: _, past: __, state, walDirectory, ...shared } = this.#request;
+    const client = location === undefined ? this.#client : undefined;
+    const path = location ?? (client || this.#isPlace ? this.name : await this.path());
+    const isStore = this.#isPlace && (await backupsAt(path, this.#request)) !== undefined;
+    const isDirectory = !client && !isStore && (await nodeFs.stat(path))?.isDirectory;
+    const request = {
+      ...shared,
+      location: client ? { name: this.name, client } : path,
+      state: isStore ? state : undefined,
+      walDirectory: isDirectory ? walDirectory : undefined,
+      readsChanges: false,
+      onNotice: undefined,
+    };
+    const source: OpenedSource = new OpenedSource(request, () => this.#reopened.delete(source));
+    this.#reopened.add(source);
+    return openOrClose(source);
+  }
+
   async temporaryDirectory(): Promise<string> {
     this.#temporary ??= temporaryDirectory('etcdkit-source-');
     const path = join((await this.#temporary).path, String(this.#directories++));
@@ -494,7 +525,9 @@ class OpenedSource implements Source {
   }
 
   async close(): Promise<void> {
+    this.#onClose?.();
     try {
+      for (const source of this.#reopened) await source.close();
       for (const keys of this.#opened.splice(0)) await keys.close();
     } finally {
       // A directory that could not be created has already been reported.
