@@ -11,3 +11,8 @@ export function counted(count: number | bigint, singular: string, plural?: strin
 export function nounFor(count: number | bigint, singular: string, plural = `${singular}s`): string {
   return Number(count) === 1 ? singular : plural;
 }
+
+/** Like {@link counted}, with separators between thousands. */
+export function many(count: number, singular: string, plural?: string): string {
+  return `${Math.round(count).toLocaleString('en-US')} ${nounFor(count, singular, plural)}`;
+}

@@ -1,6 +1,9 @@
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import type * as rpc from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { LeaseSurvey } from '../leases/lease-survey.js';
+
+const SURVEY_LIMITS = { leases: 10_000, millis: 30_000 };
 
 export interface LeaseTimes extends Omit<rpc.LeaseTimeToLiveResponse, 'TTL' | 'grantedTTL'> {
   /** Null for a lease in a file: only the leader's memory has the remaining time. */
@@ -17,6 +20,7 @@ export interface ClusterState {
   members(linearizable: boolean): Promise<rpc.MemberListResponse>;
   leases(): Promise<rpc.LeaseLeasesResponse>;
   lease(id: bigint, withKeys: boolean): Promise<LeaseTimes>;
+  leaseSurvey(): Promise<LeaseSurvey>;
   alarms(): Promise<rpc.AlarmResponse>;
   authStatus(): Promise<rpc.AuthStatusResponse>;
   users(): Promise<rpc.AuthUserListResponse>;
@@ -30,6 +34,11 @@ export function liveState(client: Client, options: CallOptions): ClusterState {
     members: (linearizable) => client.cluster.memberList(linearizable, options),
     leases: () => client.lease.list(options),
     lease: (ID, keys) => client.lease.timeToLive({ ID, keys }, options),
+    async leaseSurvey() {
+      const { surveyCluster } = await import('../leases/lease-survey.js');
+      const ids = (await client.lease.list(options)).leases.map(({ ID }) => ID);
+      return surveyCluster(client, ids, SURVEY_LIMITS, () => options);
+    },
     alarms: () => client.maintenance.alarmList(options),
     authStatus: () => client.auth.status(options),
     users: () => client.auth.userList(options),

@@ -8,7 +8,9 @@ import type { Database } from '../../../storage/offline/database.js';
 import { openKeyspace } from '../../../storage/offline/keyspace.js';
 import { endOf } from '../../../storage/offline/log-coverage.js';
 import { pageProgress } from '../../files/database/file-hash.js';
+import { classifyRows, RowClass } from '../../files/keys/row-classes.js';
 import { applyEntries, openScratchBackend } from '../../replay/state/replayed-file.js';
+import { type AttachedKeys, NO_KEYS, withKey } from '../leases/lease-survey.js';
 import type { StateFiles, StateWal } from './state-files.js';
 
 /*
@@ -16,10 +18,13 @@ import type { StateFiles, StateWal } from './state-files.js';
  * lacks. The keys are nearly all of a database, so they are read only if those entries need them.
  */
 
+type KeysByLease = ReadonlyMap<bigint, AttachedKeys>;
+
 export interface LatestState {
   readonly replay: Replay;
   readonly revision: number;
   keysOfLease(id: bigint): Promise<Iterable<KeyText>>;
+  keysOfAllLeases(): Promise<KeysByLease>;
 }
 
 export async function latestState(files: StateFiles): Promise<LatestState> {
@@ -45,12 +50,17 @@ export async function latestState(files: StateFiles): Promise<LatestState> {
   }
   if (hasKeys || database === undefined) {
     const keysOfLease = async (id: bigint) => replay.lessor.get(id)?.keys ?? [];
-    return { replay, revision: replay.store.currentRevision, keysOfLease };
+    const keysOfAllLeases = async (): Promise<KeysByLease> =>
+      new Map(
+        Array.from(replay.lessor.all(), ({ id, keys }) => [id, [...keys].reduce(withKey, NO_KEYS)]),
+      );
+    return { replay, revision: replay.store.currentRevision, keysOfLease, keysOfAllLeases };
   }
   return {
     replay,
     revision: (await database.read(openKeyspace)).currentRevision,
     keysOfLease: (id) => database.read((base) => storedKeysOfLease(base, id)),
+    keysOfAllLeases: () => database.read(storedKeysOfAllLeases),
   };
 }
 
@@ -116,4 +126,22 @@ async function storedKeysOfLease(database: Database, id: bigint): Promise<Set<Ke
     }
   }
   return keys;
+}
+
+/** Unlike {@link storedKeysOfLease}, it reads the rows twice, and so need not keep any key. */
+async function storedKeysOfAllLeases(database: Database): Promise<KeysByLease> {
+  const { bucket, userKeyOf, currentRevision } = await openKeyspace(database);
+  const found = new Map<bigint, AttachedKeys>();
+  if (bucket === undefined) return found;
+  const readRows = () => bucket.rows({ reuses: true, blocks: true });
+  const classes = await classifyRows(readRows, userKeyOf, currentRevision);
+  let ordinal = 0;
+  for await (const rows of readRows()) {
+    for (const row of rows) {
+      const lease = classes.of(ordinal++) === RowClass.live ? leaseOf(row[1]) : 0n;
+      if (lease !== 0n)
+        found.set(lease, withKey(found.get(lease) ?? NO_KEYS, keyText(userKeyOf(row))));
+    }
+  }
+  return found;
 }

@@ -10,6 +10,8 @@ import { AlarmType, type ResponseHeader } from '../../../protocol/proto/gen/etcd
 import { uncommittedWarning } from '../../replay/examination/later-changes.js';
 import { Completeness, damageShortfall } from '../../sources/completeness.js';
 import type { Source } from '../../sources/open/open-source.js';
+import { addGrantorsOfWal } from '../leases/lease-grantors.js';
+import { type LeaseSurvey, NO_KEYS } from '../leases/lease-survey.js';
 import type { ClusterState, LeaseTimes } from './cluster-state.js';
 import { type LatestState, latestState } from './latest-state.js';
 import { openStateFiles, type StateFiles, type StateOptions } from './state-files.js';
@@ -100,10 +102,8 @@ export class StoredState implements ClusterState {
   async lease(ID: bigint, withKeys: boolean): Promise<LeaseTimes> {
     const { header } = this;
     const grantedTTL = this.#replayFor('leases').lessor.get(ID)?.ttlSeconds;
-    const { backup, fullBackup } = this.#source;
-    const revision = backup?.revision;
-    const isRebuilt = fullBackup !== undefined && revision !== fullBackup.revision;
-    if (grantedTTL === undefined && isRebuilt) {
+    const revision = this.#source.backup?.revision;
+    if (grantedTTL === undefined && this.#isRebuilt) {
       throw new ToolError(
         'failed',
         `the lease had no key at revision ${revision}, so the backups do not show whether it existed`,
@@ -117,8 +117,21 @@ export class StoredState implements ClusterState {
     }
     if (withKeys) this.#read.add('keys');
     const keys = withKeys ? [...(await this.#latest.keysOfLease(ID))].sort() : [];
-    const granted = isRebuilt && grantedTTL === fullBackup.unknownTtlSeconds ? null : grantedTTL;
+    const granted = this.#ifKnown(grantedTTL);
     return { header, ID, TTL: null, grantedTTL: granted, keys: keys.map((key) => keyBytes(key)) };
+  }
+
+  async leaseSurvey(): Promise<LeaseSurvey> {
+    this.#read.add('keys');
+    const keys = await this.#latest.keysOfAllLeases();
+    const leases = Array.from(this.#replayFor('leases').lessor.all(), ({ id, ttlSeconds }) => ({
+      id,
+      ttlSeconds: this.#ifKnown(ttlSeconds),
+      ...(keys.get(id) ?? NO_KEYS),
+    }));
+    const { fs, wal, onProgress } = this.#files;
+    if (wal !== undefined) await addGrantorsOfWal(leases, fs, wal.files, onProgress);
+    return { leases, weight: 1 };
   }
 
   async alarms() {
@@ -165,6 +178,17 @@ export class StoredState implements ClusterState {
 
   async close(): Promise<void> {
     await this.#files.cleanups.unwind();
+  }
+
+  /** Whether the state comes from a full backup and the changes after it. */
+  get #isRebuilt(): boolean {
+    const { backup, fullBackup } = this.#source;
+    return fullBackup !== undefined && backup?.revision !== fullBackup.revision;
+  }
+
+  #ifKnown(ttlSeconds: number): number | null {
+    const isMadeUp = this.#isRebuilt && ttlSeconds === this.#source.fullBackup?.unknownTtlSeconds;
+    return isMadeUp ? null : ttlSeconds;
   }
 
   /** Notes which part is read, so that only doubts about that part are reported. */
