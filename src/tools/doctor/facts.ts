@@ -7,6 +7,7 @@
 import type { ChainFacts } from '../../protocol/tls/certificate-chain.js';
 import type { CertificateFault } from '../../protocol/tls/x509/verify-certificate.js';
 import type { DrilledReset } from '../backup/listing/backup-status.js';
+import type { LeaseSummary } from '../read/leases/lease-groups.js';
 import type { DirectoryPlace } from '../replay/examination/directory-place.js';
 import type { CheckName } from './check-names.js';
 import type { LogFacts, LogIntake } from './log-facts.js';
@@ -476,6 +477,8 @@ export interface Facts {
   readonly currentKeys?: CurrentKeys | undefined;
   /** Undefined if there was no reason to look for hot keys. */
   readonly recentWrites?: RecentWrites | undefined;
+  /** Undefined if there are few leases, or if they could not be read. */
+  readonly leases?: LeaseSummary | undefined;
   readonly resets?: readonly DrilledReset[] | undefined;
   readonly terminating?: readonly TerminatingNamespace[] | undefined;
   /** Why this node's API server cannot read objects. Undefined if none were tried. */

@@ -309,9 +309,13 @@ export function bundleJson(
   );
   const recentWrites = facts.recentWrites && withoutNames(facts.recentWrites);
   const slowness = facts.slowness && withoutPrefixes(facts.slowness);
+  const leases = facts.leases && {
+    ...facts.leases,
+    groups: facts.leases.groups.map((group) => ({ ...group, prefix: '' })),
+  };
   const shown = withKeyNames
     ? facts
-    : { ...facts, directories, ranges, recentWrites, slowness, terminating: undefined };
+    : { ...facts, directories, ranges, recentWrites, slowness, leases, terminating: undefined };
   // Readers of earlier bundles expect the one log that the doctor then took as `log`.
   const bundled = { ...shown, log: shown.logs?.[0] };
   const build = { created_by: `etcdkit ${PACKAGE_VERSION}`, git_sha: BUILD_COMMIT };

@@ -41,7 +41,7 @@ it('a program has one row although each of its leases has a TTL of its own', () 
   ]);
 });
 
-it('every lease and every key is in exactly one row, below its prefix', () => {
+it('every lease and every key is in exactly one row, below its prefix', async () => {
   const key = fc.string({ unit: fc.constantFrom('a', 'b', '/'), maxLength: 6 });
   const one = fc.tuple(
     fc.nat(12),
@@ -56,5 +56,5 @@ it('every lease and every key is in exactly one row, below its prefix', () => {
     for (const { keys: count, prefix } of groups)
       expect(keys.filter((each) => each.startsWith(prefix)).length).toBeGreaterThanOrEqual(count);
   });
-  fc.assert(check, { seed: 1 });
+  await fc.assert(check, { seed: 1 });
 });

@@ -104,8 +104,14 @@ export const PERFORMANCE_VERDICTS = {
   'leaked-leases': {
     severity: 'warning',
     summary:
-      'Over 10,000 leases are open, twice as many as there are keys, and they are not renewed',
-    remedy: 'lists the leases',
+      'At least 1,000 leases, and a tenth of all, have no key, and are ten times as many as the clients that keep leases alive',
+    remedy: 'names their TTL, and finds who granted them',
+  },
+  'leaked-watchers': {
+    severity: 'warning',
+    summary:
+      'A member has 10,000 watchers, two for each key and 100 for each watch stream; with more streams this is a note. Or its watchers have grown steadily for half an hour, by 1,000 and by half',
+    remedy: 'says which clients to look at',
   },
   'descriptors-near': {
     severity: 'warning',

@@ -32,6 +32,7 @@ import type { ClusterAccess } from './examined-server.js';
 import { Omissions } from './omissions.js';
 import { PortSurvey } from './port-survey.js';
 import { sampleKeys } from './sample-keys.js';
+import { sampleLeases } from './sample-leases.js';
 import type { PeerIdentity } from './settings/examine-settings.js';
 import { terminatingNamespaces } from './terminating-namespaces.js';
 
@@ -117,7 +118,8 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
   if (client === undefined || status === undefined) return facts;
   const hashes = await compareKeys(voters, facts, access, options.largeHashes);
   const samples = await sampleKeys(facts, { client, status, access, omissions });
-  return { ...facts, ...hashes, ...samples };
+  const leases = await sampleLeases(client, access, omissions);
+  return { ...facts, ...hashes, ...samples, ...(leases && { leases }) };
 }
 
 /**

@@ -10,7 +10,7 @@ import type { ClientTraffic, ServerFacts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import { procedure } from '../procedure.js';
 import { increase, type MetricsWindow, tailOf, total } from '../series/metrics.js';
-import { type Advice, OBSERVED, type Rule } from '../verdict.js';
+import { type Advice, OBSERVED, type Rule, type Step } from '../verdict.js';
 import { limitSteps } from './limit-steps.js';
 import { rangeTexts } from './space.js';
 
@@ -204,21 +204,21 @@ const API_SERVER = /-apise|apiserver|^(k3s|k0s|rke2|kubelite|hyperkube|microshif
 const PROXY =
   /proxy|^(etcd$|envoy|nginx|traefik|socat|stunnel|ssh|kubelet|containerd|rootless|ztunnel)/;
 
+export function trafficStep(endpoint: string): Step {
+  const port = /:(\d+)\/?$/.exec(endpoint)?.[1] ?? '2379';
+  return {
+    text: 'On the server, find the client with the most traffic (bytes_acked, bytes_received)',
+    command: `ss -tnpi state established '( sport = :${port} )'`,
+  };
+}
+
 /** Returns the steps that stop the busiest client, as measured by `traffic`. */
 function clientSteps(
   { endpoint, clients }: ServerFacts,
   traffic: (client: ClientTraffic) => number,
 ): readonly Advice[] {
   const [busiest] = (clients ?? []).toSorted((a, b) => traffic(b) - traffic(a));
-  if (busiest === undefined || traffic(busiest) === 0) {
-    const port = /:(\d+)\/?$/.exec(endpoint)?.[1] ?? '2379';
-    return [
-      {
-        text: 'On the server, find the client with the most traffic (bytes_acked, bytes_received)',
-        command: `ss -tnpi state established '( sport = :${port} )'`,
-      },
-    ];
-  }
+  if (busiest === undefined || traffic(busiest) === 0) return [trafficStep(endpoint)];
   const { address, process } = busiest;
   if (process !== undefined && API_SERVER.test(process.name)) {
     const text = `The requests come through the Kubernetes API server (${process.name}), which only passes them on. Keep it running: its audit log names the caller in user.username and userAgent`;

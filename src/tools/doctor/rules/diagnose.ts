@@ -22,6 +22,8 @@ import { emptiedCluster } from './emptied-cluster.js';
 import { fightingWriters } from './hot-keys.js';
 import { emptyDirectories, failedJoin } from './joining.js';
 import { differentKeys } from './keys.js';
+import { leakedLeases } from './leaked-leases.js';
+import { leakedWatchers } from './leaked-watchers.js';
 import { incompleteLogs } from './log/incomplete.js';
 import { loggedTrouble, withLogLine } from './logged-trouble.js';
 import { measuredOutages } from './measured-outages.js';
@@ -30,7 +32,7 @@ import { closedMounts, readOnlyMounts } from './mounts.js';
 import { stuckNamespaces } from './namespaces.js';
 import { invalidLimits, noisyClient, refusingRules } from './noisy-client.js';
 import { refusedCertificates } from './peer-certificates.js';
-import { failingRequests, fewDescriptors, leakedLeases, slowWatchers } from './pressure.js';
+import { failingRequests, fewDescriptors, slowWatchers } from './pressure.js';
 import { lostQuorum, missingMembers } from './quorum.js';
 import { repairs } from './repairs.js';
 import { laggingApply, serverErrors } from './server-errors.js';
@@ -104,6 +106,7 @@ const OTHER_RULES: readonly SymptomRule[] = [
   failingRequests,
   slowWatchers,
   leakedLeases,
+  leakedWatchers,
   fewDescriptors,
   fightingWriters,
   largeHistory,

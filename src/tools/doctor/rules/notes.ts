@@ -11,6 +11,7 @@ import { type Subject, subjectsOf } from '../subjects.js';
 import { electionNotes } from './elections.js';
 import { growthNotes } from './growth.js';
 import { hotKeyNotes } from './hot-keys.js';
+import { watcherNotes } from './leaked-watchers.js';
 import { logNotes } from './log/log-notes.js';
 import { fullDatabase, largeHistory } from './space.js';
 import { fileProblem, isUnusable } from './start-resources.js';
@@ -28,6 +29,7 @@ export function notesOf(facts: Facts): readonly string[] {
     ...logNotes(facts),
     ...electionNotes(facts),
     ...growthNotes(facts),
+    ...watcherNotes(facts),
     // These verdicts name the hot keys themselves.
     ...([fullDatabase, largeHistory].some((rule) => rule(facts).length > 0)
       ? []

@@ -1,20 +1,16 @@
 /**
  * The doctor's rules for trouble that only metrics show, because etcd logs no warning of it:
- * watchers that fall behind, leases that pile up, failing requests, and file descriptors.
+ * watchers that fall behind, failing requests, and file descriptors.
  */
 
-import { clusterCommand } from '../advice.js';
 import { answering, serverName } from '../member-state.js';
 import { increase, type Samples, total } from '../series/metrics.js';
-import { sum } from '../series/numbers.js';
 import { many } from '../slowness/causes/wording.js';
 import { incidentsOf } from '../slowness/incidents.js';
 import type { Rule, SymptomRule } from '../verdict.js';
 
 /** A watcher that starts at an old revision is behind too, but not for this long. */
 const MIN_LAG_SECONDS = 3;
-/** Kubernetes has about one lease for each minute of an event's lifetime. */
-const MANY_LEASES = 10_000;
 /** The codes and the share of etcd's alert etcdHighNumberOfFailedGRPCRequests. */
 const FAILURE_CODES = [
   'Unknown',
@@ -51,39 +47,6 @@ export const slowWatchers: Rule = (facts) => {
       next: [{ text }],
     },
   ];
-};
-
-/** Reports leases that are granted but hardly used: they outnumber the keys, and are not renewed. */
-export const leakedLeases: Rule = (facts) => {
-  // Only the leader counts renewals.
-  const renewed = sum(
-    answering(facts).map(({ metrics }) => metrics?.last.etcd_debugging_lease_renewed_total ?? 0),
-  );
-  for (const server of answering(facts)) {
-    const {
-      etcd_debugging_lease_granted_total: granted = 0,
-      etcd_debugging_lease_revoked_total: revoked = 0,
-      etcd_debugging_mvcc_keys_total: keys = 0,
-    } = server.metrics?.last ?? {};
-    const open = granted - revoked;
-    if (open < MANY_LEASES || open < 2 * keys || renewed >= open) continue;
-    return [
-      {
-        id: 'leaked-leases',
-        title: 'Leases pile up, and most of them have no key',
-        evidence: [
-          `${serverName(facts, server)}: ${many(granted, 'lease')} granted and ${many(revoked, 'lease')} ended since it started, for ${many(keys, 'key')}`,
-        ],
-        next: [
-          {
-            text: 'Make the client reuse its lease, revoke it, or ask for a shorter TTL. This lists them',
-            command: clusterCommand(facts, ['lease', 'list']),
-          },
-        ],
-      },
-    ];
-  }
-  return [];
 };
 
 /** Reports failing requests and proposals, unless an outage, alarm, limit or incident explains them. */

@@ -99,6 +99,13 @@ export function increase({ first, last }: MetricsWindow, name: string, label = '
   return (total(last, name, label) ?? 0) - (total(first, name, label) ?? 0);
 }
 
+/** Returns how many streams of a gRPC method are open, or undefined if the metrics do not tell. */
+export function openStreams(samples: Samples, method: string): number | undefined {
+  const label = `grpc_method="${method}"`;
+  const started = total(samples, 'grpc_server_started_total', label);
+  return started && started - (total(samples, 'grpc_server_handled_total', label) ?? 0);
+}
+
 /** The observations of a histogram. */
 export interface Observations {
   readonly count: number;
