@@ -1,38 +1,73 @@
 /**
  * As in etcdctl, a flag is refused in a shell that has its ETCDCTL_* variable. A command that is
- * printed for the user must therefore leave those variables behind.
+ * printed for the user therefore begins by emptying such variables. It does not unset them, so that
+ * the commands which it prints in turn can do the same.
  */
+
+import { shellWord } from './shell-word.js';
 
 /** Returns the variable that sets a flag: `command-timeout` -> `ETCDCTL_COMMAND_TIMEOUT`. */
 export function variableOf(flag: string): string {
   return `ETCDCTL_${flag.toUpperCase().replaceAll('-', '_')}`;
 }
 
-/** Returns the names of the ETCDCTL_* variables of a shell. An empty one conflicts too. */
-export function variablesIn(environment: Readonly<Record<string, string | undefined>>): string[] {
-  return Object.keys(environment).filter((name) => name.startsWith(variableOf('')));
+const LOGIN = ['user', 'password', 'auth-jwt-token'].map(variableOf);
+const CERTIFICATE = ['cert', 'key'].map(variableOf);
+const ENDPOINTS = variableOf('endpoints');
+
+/** The ETCDCTL_* variables of a shell by name, and whether a command may use the value of each. */
+export type ShellVariables = Readonly<Record<string, boolean>>;
+
+export function variablesIn(
+  environment: Readonly<Record<string, string | undefined>>,
+): ShellVariables {
+  const own = Object.entries(environment).filter(([name]) => name.startsWith(variableOf('')));
+  return Object.fromEntries(own.map(([name, value]) => [name, Boolean(value)]));
 }
 
-/** Variables that raise no conflict with a flag, but would take its place or add to it. */
-const RIVALS: Readonly<Record<string, readonly string[]>> = {
-  endpoints: ['discovery-srv'],
-};
+export function hasLogin(variables: ShellVariables): boolean {
+  return LOGIN.some((name) => variables[name]);
+}
+
+/** Returns the variables for a command that must not send the login that is in them. */
+export function withoutLogin(variables: ShellVariables): ShellVariables {
+  const login = LOGIN.filter((name) => name in variables);
+  return { ...variables, ...Object.fromEntries(login.map((name) => [name, false])) };
+}
+
+/** Returns the variables that {@link etcdkitLine} may empty for a command with these flags. */
+export function emptiedFor(flags: readonly string[]): string[] {
+  return [...conflictsOf(flags), ...LOGIN];
+}
+
+function conflictsOf(flags: readonly string[]): string[] {
+  // Discovery raises no error, but its records would take the place of the endpoints.
+  return [...flags, ...(flags.includes('endpoints') ? ['discovery-srv'] : [])].map(variableOf);
+}
 
 /**
- * Returns the words that run `etcdkit` with these arguments in a shell that has `variables`. They
- * work in a shell without the variables too.
- * @param unwanted flags whose variables must not apply either
+ * Returns the line that runs `etcdkit` with these arguments in a shell that has `variables`. It
+ * reaches the same members from a shell without them.
+ * @param words a flag and its value are one word, as in `--endpoints=HOST:PORT`
  */
-export function etcdkitWords(
-  words: readonly string[],
-  variables: readonly string[],
-  unwanted: readonly string[] = [],
-): string[] {
+export function etcdkitLine(words: readonly string[], variables: ShellVariables): string {
   const options = words.includes('--') ? words.slice(0, words.indexOf('--')) : words;
   const flags = options.flatMap((word) => /^--([^=]+)/.exec(word)?.[1] ?? []);
-  const unset = [...flags, ...flags.flatMap((flag) => RIVALS[flag] ?? []), ...unwanted]
-    .map(variableOf)
-    .filter((name, at, all) => variables.includes(name) && all.indexOf(name) === at);
-  const env = unset.length === 0 ? [] : ['env', ...unset.flatMap((name) => ['-u', name])];
-  return [...env, 'etcdkit', ...words];
+  const conflicts = conflictsOf(flags);
+  const emptied = Object.keys(variables).filter(
+    (name) => conflicts.includes(name) || (LOGIN.includes(name) && !variables[name]),
+  );
+  // A context takes a login from variables only if a variable names the cluster too.
+  const needsVariable =
+    flags.includes('context') &&
+    ENDPOINTS in variables &&
+    [...LOGIN, ...CERTIFICATE].some((name) => variables[name] && !emptied.includes(name));
+  const moved = needsVariable ? options.find((word) => word.startsWith('--endpoints=')) : undefined;
+  const settings = emptied.map((name) =>
+    name === ENDPOINTS && moved
+      ? `${name}=${shellWord(moved.replace('--endpoints=', ''))}`
+      : `${name}=`,
+  );
+  const own = words.filter((word) => word !== moved).map(shellWord);
+  return [...settings, 'etcdkit', ...own].join(' ');
 }

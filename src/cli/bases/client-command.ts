@@ -82,7 +82,7 @@ export abstract class ClientCommand<
       given,
       ownVariables: [
         ...this.ownVariables,
-        ...harmlessVariables(this.invocation.program, this.terminal.environment),
+        ...harmlessVariables(this.invocation.program, this.terminal.environment, given),
       ],
       loggerName: this.#logsAttempts(flags.debug === true) ? this.loggerName : undefined,
       sharedClients: this.invocation.batch?.clients,

@@ -4,7 +4,7 @@
  * settings for `--debug`.
  */
 
-import { variableOf } from '../../base/command-variables.js';
+import { emptiedFor, variableOf } from '../../base/command-variables.js';
 import type { Flag, Flags } from '../../base/flags/declaration.js';
 import { assignFlag } from '../../base/flags/flag-set.js';
 import { maskedValue, maskedVariable } from '../../base/flags/secret-flags.js';
@@ -30,14 +30,18 @@ export interface EnvironmentTarget {
 }
 
 /**
- * Returns the variables that deserve no warning. Under the name `etcdkit` that is ETCDCTL_API=3,
- * which asks for what happens anyway; cron would mail the warning after every run.
+ * Returns the variables that deserve no warning and no error. Under the name `etcdkit` that is
+ * ETCDCTL_API=3, which asks for what happens anyway; cron would mail the warning after every run.
+ * So are those that a printed command has emptied to make way for its flags.
  */
 export function harmlessVariables(
   program: string,
   environment: Readonly<Record<string, string | undefined>>,
+  given: ReadonlySet<string>,
 ): string[] {
-  return program === 'etcdkit' && environment.ETCDCTL_API === '3' ? ['ETCDCTL_API'] : [];
+  if (program !== 'etcdkit') return [];
+  const emptied = emptiedFor([...given]).filter((name) => environment[name] === '');
+  return environment.ETCDCTL_API === '3' ? ['ETCDCTL_API', ...emptied] : emptied;
 }
 
 function flagOf(variable: string, flags: Flags): string | undefined {

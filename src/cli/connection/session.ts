@@ -267,6 +267,12 @@ export class Session {
     return session;
   }
 
+  /** Whether the session has a password or a token that these addresses do not get. */
+  async withholdsLogin(endpoints: readonly string[]): Promise<boolean> {
+    const parts = { ...this.#owner.bound, certificate: false };
+    return (await this.#optionsAt(endpoints, parts)) !== this.#shared;
+  }
+
   /** Returns the options of a client, without these parts of the login if it is not theirs. */
   async #optionsAt(endpoints: readonly string[], parts: LoginParts): Promise<SharedOptions> {
     const shared = this.#shared;

@@ -17,6 +17,7 @@ import { connectionFlags } from '../write/undo-command.js';
 
 /** The flags that take the connection from the manifest of a static pod. */
 const POD_FLAGS = ['kubeadm', 'static-pod'];
+const DISCOVERY_FLAGS = ['discovery-srv', 'discovery-srv-name'];
 
 interface CommandLine {
   readonly flags: object;
@@ -94,7 +95,9 @@ export function connectionOptions(
 ): Pick<ExaminationOptions, 'connectionFlags' | 'access' | 'guesses' | 'backups'> {
   const backups = session.context?.backups;
   // Each command in the advice gets its own `--endpoints`, with the members that answer.
-  const given = new Set([...flagNames].filter((name) => name !== 'endpoints'));
+  // Discovery would replace them, and is kept only if certificates are checked against its domain.
+  const addresses = ['endpoints', ...(session.flags['insecure-discovery'] ? DISCOVERY_FLAGS : [])];
+  const given = new Set([...flagNames].filter((name) => !addresses.includes(name)));
   return {
     connectionFlags: connectionFlags({ flags: session.values, given }),
     guesses,
@@ -107,6 +110,7 @@ export function connectionOptions(
       connectMillis: Math.max(session.flags['dial-timeout'], session.flags['command-timeout']),
       tls: reaching.tls,
       hasLogin: session.flags.user !== '' || session.flags['auth-jwt-token'] !== '',
+      withholdsLogin: (endpoints) => session.withholdsLogin(endpoints),
       metricsUrls,
       environment,
     },

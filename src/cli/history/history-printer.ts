@@ -110,7 +110,13 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
     const { terminal, input, names, format } = this.#options;
     const { summary } = result;
     await this.#flush();
-    const deletions = await deletionReports(summary, input, names, this.#isToEnd);
+    const deletions = await deletionReports(
+      summary,
+      input,
+      names,
+      this.#isToEnd,
+      terminal.environment,
+    );
     for (const line of summary.earlierTimelines) terminal.error(`${line}\n`);
     if (format !== undefined) return writeOutput(terminal, [endRecord(summary, deletions, format)]);
     const text = endText(summary, deletions, this.#noChanges(result));

@@ -151,11 +151,12 @@ function provedOf({ grades: { confirmed, confirmers } }: SalvageReport): string[
 function peerLines({ peers, losses }: SalvageReport, { from }: SalvageRun): string[] {
   if (peers.length === 0) return [];
   const endpoints = peers.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
-  const flag = endpoints.length === 0 ? '' : ` --endpoints=${shellWord(endpoints.join())}`;
+  // As arguments they do not conflict with ETCDCTL_ENDPOINTS, and get no other cluster's login.
+  const doctor = ['etcdkit', 'doctor', from, ...endpoints].map(shellWord).join(' ');
   const names = listText(peers.map(({ name, id }) => name || id.toString(16)));
   const lines = [
     `This member is in a cluster with ${names}. If other members are healthy, do not use the result: replace this member, and it gets all data from these peers. This prints the commands:`,
-    `  etcdkit doctor ${shellWord(from)}${flag}`,
+    `  ${doctor}`,
     'The result is a new single-member cluster. Stop all old members before you start it, and let them join it on empty directories.',
     '',
   ];

@@ -1,8 +1,15 @@
+import {
+  etcdkitLine,
+  type ShellVariables,
+  variablesIn,
+  withoutLogin,
+} from '../../base/command-variables.js';
 import type { Flags } from '../../base/flags/declaration.js';
 import { type PlainObject, plainObject } from '../../base/plain-value.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { shellWord } from '../../base/shell-word.js';
 import { shownKey } from '../../base/shown-key.js';
+import { isAmong } from '../../client/endpoint.js';
+import type { Environment } from '../../client/proxy.js';
 import type { NamespaceDeletion } from '../../tools/decoding/namespace-life.js';
 import type { HistorySummary } from '../../tools/read/history-question.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
@@ -31,6 +38,7 @@ export interface DeletionReport {
 interface DeletionContext {
   /** The flags with which another command reaches the same source and the same cluster. */
   readonly sourceWords: readonly string[];
+  readonly variables: ShellVariables;
   /** Whether the source was read up to its last revision. */
   readonly isLatest: boolean;
   readonly timelineFlags: readonly string[];
@@ -46,6 +54,7 @@ export async function deletionReports(
   input: ParsedArguments<Flags>,
   sources: readonly string[],
   isLatest: boolean,
+  environment: Environment,
 ): Promise<DeletionReport[]> {
   const { given } = input;
   const [source, other] = sources;
@@ -64,8 +73,13 @@ export async function deletionReports(
   const isStore = source !== undefined && !other && !(await isEndpoint(nodeFs, source));
   const isOnlyTimeline = isLatest && timelineFlags.includes('--timeline=1');
   const timeline = isStore && !isOnlyTimeline ? timelineFlags : [];
+  // The login in the variables belongs to the cluster that they name.
+  const usual = environment.ETCDCTL_ENDPOINTS;
+  const isForeign = isTarget && usual && !isAmong(source, usual.split(','));
+  const all = variablesIn(environment);
+  const variables = isForeign ? withoutLogin(all) : all;
   return deletedNamespaces.map((each) =>
-    deletionReport(...each, { sourceWords, isLatest, timelineFlags: timeline }),
+    deletionReport(...each, { sourceWords, variables, isLatest, timelineFlags: timeline }),
   );
 }
 
@@ -126,7 +140,7 @@ function advice({ gone, createdAgain }: NamespaceDeletion, command: string | und
 function commandFor(
   name: string,
   { before, isExact, createdAgain }: NamespaceDeletion,
-  { sourceWords, isLatest, timelineFlags }: DeletionContext,
+  { sourceWords, variables, isLatest, timelineFlags }: DeletionContext,
 ): string | undefined {
   if (before === undefined) return undefined;
   const revision = ['--rev', String(before), ...timelineFlags];
@@ -137,5 +151,5 @@ function commandFor(
     createdAgain === undefined
       ? ['undelete', '--namespace', name, ...(isLatest && isExact ? [] : revision)]
       : ['manifests', '--namespace', name, ...revision, '--to', 'manifests'];
-  return ['etcdkit', ...words, ...sourceWords].map(shellWord).join(' ');
+  return etcdkitLine([...words, ...sourceWords], variables);
 }

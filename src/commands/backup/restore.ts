@@ -189,7 +189,7 @@ export default class BackupRestore extends RestoreCommand {
       inheritedFlags: PROGRAMS[this.invocation.program].globalFlags,
       values,
       given,
-      ownVariables: harmlessVariables(this.invocation.program, this.terminal.environment),
+      ownVariables: harmlessVariables(this.invocation.program, this.terminal.environment, given),
       loggerName: values.debug ? 'etcd-client' : undefined,
     });
     try {

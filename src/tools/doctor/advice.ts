@@ -1,15 +1,20 @@
 /**
  * Builds the shell commands that the doctor recommends, quoted so that the user can paste them:
  * commands that connect to the cluster, start a member, or move its files. `salvage` and
- * `pick-survivor` print some of the same commands.
+ * `pick-survivor` print some of the same commands. No other file of the doctor writes a command of
+ * etcdkit, so each fits the user's shell and rights.
  */
 
 import { basename, join, resolve } from 'node:path';
-import { etcdkitWords } from '../../base/command-variables.js';
+import { etcdkitLine, variableOf, withoutLogin } from '../../base/command-variables.js';
 import { shellWord } from '../../base/shell-word.js';
 import type { DirectoryPlace } from '../replay/examination/directory-place.js';
 import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from './facts.js';
 import { answering, nameOf } from './member-state.js';
+
+/** With authentication, etcd refuses the requests of these commands to all but the root role. */
+const FOR_ROOT =
+  /\betcdkit (member (add|remove|update|promote)|alarm disarm|backup run|maintain|move-leader|snapshot save|endpoint (hashkv|clients)|promote|data du .*--endpoints=)/;
 
 /**
  * Returns an etcdkit command line that connects to the cluster.
@@ -20,21 +25,57 @@ export function clusterCommand(
   words: readonly string[],
   servers: readonly ServerFacts[] = answering(facts),
 ): string {
-  const endpoints = servers.map(({ endpoint }) => endpoint);
+  const asked = servers.map(({ endpoint }) => endpoint);
+  const listed = facts.members.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  // Without endpoints, the command would go to whichever cluster is the shell's default.
+  const endpoints = [asked, listed].find(({ length }) => length > 0) ?? ['ALL_MEMBERS'];
   return commandAt(facts, words, endpoints);
 }
 
 /**
- * Returns an etcdkit command line with the doctor's own certificates and login, for its shell.
+ * Returns an etcdkit command line with the doctor's own certificates and login, for its shell. It
+ * logs in as root instead if the command needs that role, and the user lacks it.
  * @param endpoints addresses, or a placeholder such as `ALL_MEMBERS`; none if `words` name them
  */
 export function commandAt(
-  { connectionFlags, variables = [] }: Facts,
+  facts: Facts,
   words: readonly string[],
   endpoints: readonly string[],
 ): string {
   const target = endpoints.length === 0 ? [] : [`--endpoints=${endpoints.join()}`];
-  return commandLine(etcdkitWords([...words, ...target, ...connectionFlags], variables));
+  const own = [...words, ...target];
+  return connected(facts, own, facts.rootRole === 'lacking' && needsRoot(fileCommand(own)));
+}
+
+/** Returns the command that examines an endpoint as root, who is asked for the password. */
+export function rootDoctorAt(facts: Facts, endpoint: string): string {
+  // Beside a context or a variable, an argument is a second cluster, which would not get this login.
+  const isSecond = hasFlag(facts, 'context') || facts.variables?.[variableOf('endpoints')];
+  return connected(facts, ['doctor', isSecond ? `--endpoints=${endpoint}` : endpoint], true);
+}
+
+function connected(facts: Facts, words: readonly string[], asRoot: boolean): string {
+  const { connectionFlags, variables = {} } = facts;
+  const flags = asRoot
+    ? [...connectionFlags.filter((flag) => !flag.startsWith('--user=')), '--user=root']
+    : connectionFlags;
+  return etcdkitLine([...words, ...flags], asRoot ? withoutLogin(variables) : variables);
+}
+
+/** Whether the commands get one of these connection flags. */
+export function hasFlag({ connectionFlags }: Facts, ...names: readonly string[]): boolean {
+  return connectionFlags.some((flag) => names.some((name) => flag.split('=')[0] === `--${name}`));
+}
+
+/** Whether a text has a command that only the root role may run. */
+export function needsRoot(text: string): boolean {
+  return FOR_ROOT.test(text);
+}
+
+/** Adds to the words before a command that it needs the root role, unless the user has that. */
+export function withRootNote({ rootRole }: Facts, text: string, command = ''): string {
+  if (rootRole === undefined || !needsRoot(command)) return text;
+  return `${text} (needs the root role${rootRole === 'lacking' ? ', which you lack' : ''})`;
 }
 
 /** Returns an etcdkit command line that reads or writes only files. */

@@ -4,6 +4,7 @@
  * recording. `doctor --bundle` writes the facts as JSON, under the field names that they have here.
  */
 
+import type { ShellVariables } from '../../base/command-variables.js';
 import type { ChainFacts } from '../../protocol/tls/certificate-chain.js';
 import type { CertificateFault } from '../../protocol/tls/x509/verify-certificate.js';
 import type { DrilledReset } from '../backup/listing/backup-status.js';
@@ -424,8 +425,10 @@ export interface Facts {
   readonly atMillis: number;
   /** Flags for commands that connect to the cluster, such as `--cacert=ca.crt`. */
   readonly connectionFlags: readonly string[];
-  /** The names of the ETCDCTL_* variables of the shell in which those commands will run. */
-  readonly variables?: readonly string[] | undefined;
+  /** The ETCDCTL_* variables of the shell in which those commands will run, without values. */
+  readonly variables?: ShellVariables | undefined;
+  /** Undefined if the user has the root role, needs none, or gets no advice that asks for it. */
+  readonly rootRole?: 'lacking' | 'unknown' | undefined;
   readonly servers: readonly ServerFacts[];
   /** The member list from a server or a peer port, or else from a data directory, or else empty. */
   readonly members: readonly MemberFacts[];

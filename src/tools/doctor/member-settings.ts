@@ -14,8 +14,20 @@ import { shareAddress } from './urls.js';
  * directory.
  */
 export function knownMembers({ members, ports = [], directories }: Facts): readonly MemberFacts[] {
-  const lists = [members, ...[...ports, ...directories].map((each) => each.members ?? [])];
+  const lists = [members, ...ports.map((each) => each.members ?? []), newestMembers(directories)];
   return lists.find(({ length }) => length > 0) ?? [];
+}
+
+/**
+ * Returns the members of the first directory's cluster, from its directory with the most data. That
+ * of a member that stopped earlier may still list members that have been removed.
+ */
+export function newestMembers(directories: readonly DirectoryFacts[]): readonly MemberFacts[] {
+  const listing = directories.filter(({ members }) => members.length > 0);
+  const [newest] = listing
+    .filter(({ clusterId }) => clusterId === listing[0]?.clusterId)
+    .toSorted((a, b) => (b.reach ?? 0) - (a.reach ?? 0));
+  return newest?.members ?? [];
 }
 
 /** Returns the examined data directory that these settings name. */

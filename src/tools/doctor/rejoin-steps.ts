@@ -4,6 +4,7 @@
  * advice.
  */
 
+import { listText } from '../../base/list-text.js';
 import {
   besideOf,
   clusterCommand,
@@ -16,23 +17,99 @@ import {
 } from './advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from './facts.js';
 import { ownPeerUrls } from './log-state.js';
-import { directoryOf, settingsOf } from './member-settings.js';
+import { directoryOf, newestMembers, settingsOf } from './member-settings.js';
 import { answering, nameOf, successorOf } from './member-state.js';
 import { type ConfiguredMember, platformOf } from './platform.js';
 import { newVolumeStep, selfJoinSteps } from './platform-rejoin.js';
-import { procedure } from './procedure.js';
+import { allOrNothing, procedure } from './procedure.js';
 import { isOn, settingOf, textOf } from './settings.js';
 import { removeStep, setSteps, startStep, stopAndStart } from './settings-advice.js';
+import { hasLeader, subjectsOf } from './subjects.js';
 import { shareAddress } from './urls.js';
 import type { Procedure, Step } from './verdict.js';
 
 /**
  * Returns the procedure that restarts a member with an empty data directory, so that it copies the
- * data from the other members.
+ * data from the other members. If those were not seen to have quorum, it begins with them.
  * @param directory the member's data directory, if known
  * @param replaced ids of all members that are to be replaced; none of them is made the leader
  */
 export function rejoinProcedure(
+  facts: Facts,
+  member: MemberFacts,
+  directory: DirectoryFacts | undefined,
+  replaced: readonly string[] = [member.id],
+): Procedure {
+  return allOrNothing(
+    ...quorumSteps(facts, member, directory),
+    rejoinWithQuorum(facts, member, directory, replaced),
+  );
+}
+
+/** Returns the steps that give the other voters a leader, without which no member can join. */
+function quorumSteps(
+  facts: Facts,
+  member: MemberFacts,
+  directory: DirectoryFacts | undefined,
+): readonly Step[] {
+  if (hasLeader(facts)) return [];
+  const ids = [member.id, successorOf(facts, member)?.id];
+  const voters = membersBeside(facts, directory).filter(
+    ({ id, isLearner }) => !isLearner && !ids.includes(id),
+  );
+  // If the user has named the cluster, the verdict about its quorum starts the members.
+  const isOnlyFiles =
+    answering(facts).length === 0 && !facts.servers.some(({ isNamed }) => isNamed);
+  const starts = subjectsOf(facts).flatMap(({ member, directory, condition }) => {
+    const isVoter = voters.some(({ id }) => id === member?.id);
+    const isStartable = isOnlyFiles && isVoter && condition === 'stopped' && isSound(directory);
+    return isStartable && member ? startOn(facts, directory, member) : [];
+  });
+  const names = listText(voters.map(nameOf).sort()) || 'the other members';
+  const text = `The next steps need quorum, and the doctor found no leader. First start ${names}, unless running`;
+  if (starts.length < voters.length || starts.length === 0) return [{ text }, ...starts];
+  return starts.map((step, at) =>
+    at > 0
+      ? step
+      : {
+          ...step,
+          text: `The other members do not answer, and the repair needs their quorum. ${step.text}`,
+        },
+  );
+}
+
+function isSound(directory: DirectoryFacts | undefined): directory is DirectoryFacts {
+  if (directory === undefined) return false;
+  const { damage, differences = [], isEmpty, isBlank, isRemoved } = directory;
+  return damage.length + differences.length === 0 && !isEmpty && !isBlank && !isRemoved;
+}
+
+/** Returns the step that starts a stopped member on its data directory. */
+export function startOn(facts: Facts, directory: DirectoryFacts, member: MemberFacts): Step {
+  const name = nameOf(member);
+  const settings = facts.settings?.find((each) => each.directory === directory.path);
+  const configured = { name, settings, directory };
+  const step = { ...startStep(configured, 'start'), text: `Start ${name}` };
+  if (settings !== undefined || platformOf(configured) !== undefined) return step;
+  return {
+    ...step,
+    text: `Start ${name} ${OTHER_FLAGS}`,
+    command: startCommand(directory, member),
+  };
+}
+
+/** Returns the members of the cluster. A damaged directory may have missed their last changes. */
+export function membersBeside(
+  facts: Facts,
+  directory: DirectoryFacts | undefined,
+): readonly MemberFacts[] {
+  if (facts.members.length > 0 || directory === undefined) return facts.members;
+  const fellows = facts.directories.filter(({ clusterId }) => clusterId === directory.clusterId);
+  return newestMembers([directory, ...fellows]);
+}
+
+/** Like {@link rejoinProcedure}, after steps that have seen to the quorum. */
+export function rejoinWithQuorum(
   facts: Facts,
   member: MemberFacts,
   directory: DirectoryFacts | undefined,
@@ -47,7 +124,7 @@ function rejoinSteps(
   directory: DirectoryFacts | undefined,
   replaced: readonly string[],
 ): readonly Step[] {
-  const current = facts.members.length > 0 ? facts.members : (directory?.members ?? []);
+  const current = membersBeside(facts, directory);
   const successor = successorOf(facts, member);
   const others = current.filter(({ id }) => id !== member.id && id !== successor?.id);
   const otherServers = answering(facts).filter(({ memberId }) => memberId !== member.id);

@@ -3,7 +3,11 @@ import { variableOf } from '../../../src/base/command-variables.js';
 import { boolFlag, valueFlag } from '../../../src/base/flags/declaration.js';
 import type { LogFields } from '../../../src/base/logger.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import { applyEnvironment, debugLines } from '../../../src/cli/connection/environment.js';
+import {
+  applyEnvironment,
+  debugLines,
+  harmlessVariables,
+} from '../../../src/cli/connection/environment.js';
 
 const FLAGS = {
   endpoints: valueFlag('strings', '127.0.0.1:2379', 'endpoints'),
@@ -75,6 +79,16 @@ describe('ETCDCTL_ variables', () => {
     expect(run).toThrow(expect.objectContaining({ exitCode: 1, message: '' }));
     expect(lines).toEqual(['fatal conflicting environment variable  ETCDCTL_ENDPOINTS']);
   });
+});
+
+it('an empty variable makes way for its flag, only under the name etcdkit', () => {
+  const harmless = (program: string, value: string, ...given: string[]) =>
+    harmlessVariables(program, { ETCDCTL_ENDPOINTS: value }, new Set(given));
+  expect(harmless('etcdkit', '', 'endpoints')).toEqual(['ETCDCTL_ENDPOINTS']);
+  expect(harmless('etcdctl', '', 'endpoints')).toEqual([]);
+  expect(harmless('etcdkit', 'host:2379', 'endpoints')).toEqual([]);
+  // The command would go to the default endpoint, so the warning stays.
+  expect(harmless('etcdkit', '')).toEqual([]);
 });
 
 describe('--debug', () => {

@@ -7,8 +7,10 @@ import History from '../../../src/commands/history.js';
 import Manifests from '../../../src/commands/manifests.js';
 import WalGrep from '../../../src/commands/wal/grep.js';
 import { definition } from '../../support/kubernetes-objects.js';
+import { refusingEndpoint } from '../../support/refusing-endpoint.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
+import { Shell } from '../../tools/doctor/shell.js';
 import { configFlag, encrypted, type Registry, startRegistry, stored } from './support.js';
 
 const TIME = '2026-03-14T09:26:53Z';
@@ -63,6 +65,21 @@ describe('a registry with another prefix, and a deleted namespace', () => {
       '',
     ]);
     expect(exitCode).toBe(0);
+  });
+
+  it('history names an endpoint in a way that works beside the variables of another', async () => {
+    const environment = { ETCDCTL_ENDPOINTS: await refusingEndpoint(), ETCDCTL_USER: 'root:other' };
+    const source = registry.endpoints.replace('--endpoints', '--from');
+    const { stdout } = await runCommand(History, ['-n=shop', source], { environment });
+    const command = /^to bring it back: (.*)/m.exec(stdout)?.[1];
+    expect(command).toBe(
+      `ETCDCTL_ENDPOINTS= ETCDCTL_USER= etcdkit undelete --namespace shop ${registry.endpoints}`,
+    );
+    const shell = await Shell.open(await tempDir());
+    shell.variables = environment;
+    // The plan is incomplete, because the definition of the mice is gone.
+    const plan = await shell.run(`${command} --dry-run || test $? = 7`);
+    expect(plan).toContain('+ pods shop/web');
   });
 
   it('history gives the revision if it has not read to the end', async () => {

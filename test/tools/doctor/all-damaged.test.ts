@@ -104,3 +104,29 @@ it.each([
   expect(report(facts)).toContain('repairs its database from another member');
   expect(report(facts)).not.toContain('backup');
 });
+
+describe('the replacement of a member', () => {
+  const lost = (number: number) => damaged(number, { isRepairable: false });
+  const sound = (number: number, more = {}) => damaged(number, { damage: [], ...more });
+  const texts = (facts: Facts) => diagnose(facts)[0]?.next.map(({ text }) => text) ?? [];
+
+  it('first asks for the quorum of members that were not examined', () => {
+    expect(texts(factsOf([lost(1)]))[0]).toMatch(/need quorum.*start m2 and m3/);
+  });
+
+  it('begins at once beside a leader', () => {
+    const facts = cluster([server(1), server(2), silentServer(3)], { directories: [lost(3)] });
+    expect(texts(facts)[0]).toBe('Remove m3 from the cluster');
+  });
+
+  it('leaves out a member that was removed after the damaged one had stopped', () => {
+    const stale = { ...lost(1), members: [...MEMBERS, member(4)], reach: 5 };
+    const text = report(factsOf([stale, sound(2, { reach: 9 }), sound(3, { reach: 9 })]));
+    expect(text).toContain('member remove a1');
+    expect(text).not.toMatch(/m4|10\.0\.0\.4/);
+  });
+
+  it('is not advised if the others can have no quorum', () => {
+    expect(report(factsOf([lost(1), lost(2)]))).not.toContain('member remove');
+  });
+});

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { verdictReference } from '../../../scripts/docs/verdict-reference.js';
 import { CATALOGUE, TOPICS } from '../../../src/tools/doctor/catalogue/catalogue.js';
+import type { Facts } from '../../../src/tools/doctor/facts.js';
 import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
 import { FIXTURES } from './fixtures/all.js';
 import { undeclaredHarm } from './harm.js';
@@ -25,4 +26,24 @@ describe('the catalogue of verdicts', () => {
   it('is what the reference shows', async () => {
     await expect(verdictReference()).toMatchFileSnapshot('../../../docs/reference/verdicts.md');
   });
+});
+
+it('no command of any fixture conflicts with a variable, or needs root without saying so', async () => {
+  const variables = { ETCDCTL_ENDPOINTS: true, ETCDCTL_USER: true };
+  const steps = [];
+  for (const fixture of Object.values(FIXTURES)) {
+    const facts: Facts = { ...(await fixture()), variables, rootRole: 'lacking' };
+    steps.push(...diagnose(facts).flatMap(({ next }) => next));
+  }
+  const named = steps.filter(({ command }) => command?.includes('--endpoints'));
+  expect(named.length).toBeGreaterThan(20);
+  expect(named.filter(({ command }) => !command?.includes('ETCDCTL_ENDPOINTS= '))).toEqual([]);
+  const writing = named.filter(
+    ({ command = '' }) =>
+      !/etcdkit (doctor|history|diff|alarm list|endpoint health|lease list) /.test(command),
+  );
+  const unmarked = writing.filter(
+    ({ text, command }) => !text.includes('root role') || !command?.endsWith('--user=root'),
+  );
+  expect(unmarked).toEqual([]);
 });

@@ -18,6 +18,8 @@ export interface Diagnosis {
 /** Runs commands as if a user had pasted them. `etcdkit` and `etcd` are on the shell's PATH. */
 export class Shell {
   readonly directory: string;
+  /** The variables that the user has exported. */
+  variables: Readonly<Record<string, string>> = {};
   readonly #children: ChildProcess[] = [];
 
   private constructor(directory: string) {
@@ -83,7 +85,7 @@ export class Shell {
     const path = `${join(this.directory, 'bin')}:${process.env.PATH}`;
     return spawn('sh', ['-c', command], {
       cwd: this.directory,
-      env: { PATH: path, ...environment },
+      env: { PATH: path, ...this.variables, ...environment },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
   }

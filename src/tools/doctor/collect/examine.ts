@@ -20,6 +20,7 @@ import { type AtRestConfig, refusalText } from '../../nodes/at-rest-keys.js';
 import { ClusterSource } from '../../sources/cluster-source.js';
 import type { CheckName } from '../check-names.js';
 import type { DirectoryFacts, Facts, PortFacts, ServerFacts } from '../facts.js';
+import { newestMembers } from '../member-settings.js';
 import { isDown, nameOf } from '../member-state.js';
 import type { GuessedEndpoint } from '../own-connection.js';
 import { initialCluster, textOf, urlsOf } from '../settings.js';
@@ -27,6 +28,7 @@ import { shareAddress } from '../urls.js';
 import { unreadableObjects } from './at-rest-keys.js';
 import { compareKeys, type LargeHashes } from './compare-keys.js';
 import { examineCluster } from './examine-cluster.js';
+import { examineLogin } from './examine-login.js';
 import type { ExaminedLogs } from './examine-logs.js';
 import type { ClusterAccess } from './examined-server.js';
 import { Omissions } from './omissions.js';
@@ -58,7 +60,7 @@ export interface ExamineOptions extends ExaminedLogs {
 export async function examine(options: ExamineOptions): Promise<Facts> {
   const { endpoints, directories, connectionFlags, access } = options;
   const { settings = [], logs, slowness, omissions = new Omissions() } = options;
-  const formerMembers = directories.find(({ members }) => members.length > 1)?.members ?? [];
+  const formerMembers = newestMembers(directories.filter(({ members }) => members.length > 1));
   const survey = new PortSurvey({
     timeoutMillis: access.connectMillis,
     environment: access.environment,
@@ -115,11 +117,13 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     obstacles: omissions.obstacles,
   };
   omitUnreachable(facts, omissions);
-  if (client === undefined || status === undefined) return facts;
+  if (client === undefined || status === undefined)
+    return { ...facts, ...(await examineLogin(facts, undefined, access)) };
   const hashes = await compareKeys(voters, facts, access, options.largeHashes);
   const samples = await sampleKeys(facts, { client, status, access, omissions });
   const leases = await sampleLeases(client, access, omissions);
-  return { ...facts, ...hashes, ...samples, ...(leases && { leases }) };
+  const all = { ...facts, ...hashes, ...samples, ...(leases && { leases }) };
+  return { ...all, ...(await examineLogin(all, client, access)) };
 }
 
 /**

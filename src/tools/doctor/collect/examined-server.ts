@@ -54,6 +54,8 @@ export interface ClusterAccess {
   readonly tls: ClientTlsOptions | undefined;
   /** Whether `connect` sends a password or a token. */
   readonly hasLogin?: boolean;
+  /** Whether that login belongs to another cluster than the one at these endpoints. */
+  readonly withholdsLogin?: (endpoints: readonly string[]) => Promise<boolean>;
   readonly environment: Environment;
   /** Further URLs at which members may serve their metrics, in any order. */
   readonly metricsUrls?: readonly string[] | undefined;

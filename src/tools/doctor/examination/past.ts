@@ -25,10 +25,14 @@ export async function readShownLogs(inputs: LogInputs): Promise<ShownLogs> {
 export interface Past {
   readonly logs?: ShownLogs | undefined;
   readonly prometheus: PrometheusSource | undefined;
+  readonly variables?: Facts['variables'];
 }
 
 /** Adds the past to the facts of an examination or, without those, to empty ones. */
-export function withPast({ logs, prometheus }: Past, present = noFacts()): Promise<Facts> {
+export function withPast(
+  { logs, prometheus, variables }: Past,
+  present: Facts = { ...noFacts(), variables },
+): Promise<Facts> {
   return withHistory(logs === undefined ? present : withLogs(logs, present), prometheus);
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { addressOf } from '../../../client/endpoint.js';
-import { clusterCommand, commandAt, commandLine, fileCommand } from '../advice.js';
+import { clusterCommand, commandAt, fileCommand, rootDoctorAt } from '../advice.js';
 import type { Facts, PortFacts, ServerFacts } from '../facts.js';
 import { answering, isDown, isSilent } from '../member-state.js';
 import { procedure } from '../procedure.js';
@@ -106,7 +106,7 @@ function portOf(endpoint: string): string | undefined {
 }
 
 /** Matches the errors that a cluster with authentication returns if the user lacks permission. */
-const NEEDS_LOGIN = /user name is empty|permission denied/;
+export const NEEDS_LOGIN = /user name is empty|permission denied/;
 const WRONG_LOGIN = /invalid user ID or password/;
 
 const FORGOTTEN_PASSWORD: Procedure = procedure(
@@ -176,11 +176,7 @@ function refusedCall(facts: Facts, endpoint: string, problem: string): DraftVerd
     evidence: [],
   };
   if (NEEDS_LOGIN.test(problem)) {
-    const flags = facts.connectionFlags.filter((flag) => !flag.startsWith('--user='));
-    // Beside a context, an argument is a second cluster, which would not get this login.
-    const hasContext = flags.some((flag) => flag.startsWith('--context='));
-    const target = hasContext ? `--endpoints=${endpoint}` : endpoint;
-    const command = commandLine(['etcdkit', 'doctor', target, ...flags, '--user=root']);
+    const command = rootDoctorAt(facts, endpoint);
     return { ...verdict, next: [{ text: 'Log in as root', command }] };
   }
   return { ...verdict, next: WRONG_LOGIN.test(problem) ? [FORGOTTEN_PASSWORD] : [] };

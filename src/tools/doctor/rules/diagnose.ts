@@ -4,6 +4,7 @@
  * what a cause already explains. No rule touches a file or the network.
  */
 
+import { withRootNote } from '../advice.js';
 import { passEvidenceGate } from '../evidence-gate.js';
 import type { Facts } from '../facts.js';
 import { forEachSubject, isExplained, subjectsOf } from '../subjects.js';
@@ -123,8 +124,16 @@ const OTHER_RULES: readonly SymptomRule[] = [
 export function diagnose(facts: Facts): readonly Verdict[] {
   const verdicts = draftVerdicts(facts);
   return (verdicts.length > 0 ? verdicts : incomplete(facts)).map((draft) =>
-    passEvidenceGate(facts, draft),
+    withRootNotes(facts, passEvidenceGate(facts, draft)),
   );
+}
+
+function withRootNotes(facts: Facts, verdict: Verdict): Verdict {
+  const next = verdict.next.map((step) => ({
+    ...step,
+    text: withRootNote(facts, step.text, step.command),
+  }));
+  return { ...verdict, next };
 }
 
 /** Returns what the rules find, with all the procedures that they propose. */

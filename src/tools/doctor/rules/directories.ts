@@ -204,7 +204,7 @@ function divergence(
     'Stop all members, and build a single-member cluster from them. This lists the keys in doubt';
   const next =
     self !== undefined && 2 * undisputed.length > directory.members.length
-      ? [{ text: 'Start the other members' }, rejoinProcedure(facts, self, directory)]
+      ? [rejoinProcedure(facts, self, directory)]
       : [
           procedure(
             ['restore'],

@@ -1,19 +1,16 @@
-import { commandLine } from '../advice.js';
+import { commandAt, hasFlag } from '../advice.js';
 import type { Rule } from '../verdict.js';
 
 /** A cluster that has come back empty looks healthy. Only its backups show the loss. */
-export const emptiedCluster: Rule = ({ resets = [], connectionFlags }) =>
-  resets.map(({ store, isOnlyStore, at, reason }) => {
-    const isStoreImplied =
-      isOnlyStore && connectionFlags.some((flag) => flag.startsWith('--context='));
+export const emptiedCluster: Rule = (facts) =>
+  (facts.resets ?? []).map(({ store, isOnlyStore, at, reason }) => {
+    const isStoreImplied = isOnlyStore && hasFlag(facts, 'context');
     const command = (words: readonly string[], storeFlag: string): string =>
-      commandLine([
-        'etcdkit',
-        'backup',
-        ...words,
-        ...(isStoreImplied ? [] : [`${storeFlag}=${store}`]),
-        ...connectionFlags,
-      ]);
+      commandAt(
+        facts,
+        ['backup', ...words, ...(isStoreImplied ? [] : [`${storeFlag}=${store}`])],
+        [],
+      );
     return {
       id: 'cluster-emptied',
       title: "The latest backups lack the cluster's earlier data",

@@ -4,7 +4,7 @@ import { listText } from '../../../base/list-text.js';
 import type { Facts, MemberFacts } from '../facts.js';
 import { type Failure, ownPeerUrls, peersOf } from '../log-state.js';
 import { allOrNothing, asOptional } from '../procedure.js';
-import { rejoinProcedure } from '../rejoin-steps.js';
+import { rejoinProcedure, rejoinWithQuorum } from '../rejoin-steps.js';
 import type { Advice, Premise } from '../verdict.js';
 import { type Author, examineStep, healthCommand } from './log/authors.js';
 import { replacementProcedure } from './recovery.js';
@@ -55,7 +55,7 @@ function replaceFromLog(author: Author, facts: Facts, { kind }: Failure): readon
     {
       text: `Only if both are true, ${isRemoved ? `add ${name} again` : `replace ${name}`} with the next steps`,
     },
-    rejoinProcedure(reported, own, directory),
+    rejoinWithQuorum(reported, own, directory),
     { ...examine, text: `If there is no quorum, delete nothing. ${examine.text}` },
   );
   return [

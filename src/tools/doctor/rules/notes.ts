@@ -3,7 +3,7 @@
  * now, such as a setting that etcd ignores. Unlike verdicts, notes do not change the exit code.
  */
 
-import { clusterCommand } from '../advice.js';
+import { clusterCommand, withRootNote } from '../advice.js';
 import type { Facts } from '../facts.js';
 import { directoryNotes } from '../report.js';
 import { placeText } from '../settings.js';
@@ -74,7 +74,8 @@ function settingNotes({ name, settings, condition }: Subject): readonly string[]
 function runningNotes({ name, member, condition }: Subject, facts: Facts): readonly string[] {
   if (condition !== 'serving' || !member?.isLearner) return [];
   const promote = clusterCommand(facts, ['member', 'promote', member.id], voters(facts));
-  return [`${name} is a learner, and has no vote until it is promoted: \`${promote}\``];
+  const text = `${name} is a learner, and has no vote until it is promoted`;
+  return [`${withRootNote(facts, text, promote)}: \`${promote}\``];
 }
 
 function voters({ servers, members }: Facts) {

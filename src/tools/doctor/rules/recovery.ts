@@ -19,7 +19,7 @@ import { memberOf } from '../member-settings.js';
 import { answering, isDown, nameOf } from '../member-state.js';
 import { type ConfiguredMember, platformOf } from '../platform.js';
 import { allOrNothing, procedure } from '../procedure.js';
-import { rejoinProcedure } from '../rejoin-steps.js';
+import { membersBeside, rejoinProcedure, rejoinWithQuorum } from '../rejoin-steps.js';
 import { startStep, stopAndStart } from '../settings-advice.js';
 import { hasLeader, subjectsOf } from '../subjects.js';
 import type { Advice, DraftVerdict, Procedure, Step } from '../verdict.js';
@@ -68,7 +68,7 @@ type Remedy = Pick<DraftVerdict, 'next'> & Partial<DraftVerdict>;
 function remedy(facts: Facts, directory: DirectoryFacts, isRemoved: boolean): Remedy {
   const { clusterId, path, damage } = directory;
   const own = ownerOf(facts, directory);
-  const members = facts.members.length > 0 && own !== undefined ? facts.members : directory.members;
+  const members = own === undefined ? directory.members : membersBeside(facts, directory);
   const others = members.filter(({ id }) => id !== own?.id);
   const all = salvageable(facts, directory);
   const areAllDamaged =
@@ -91,18 +91,80 @@ function remedy(facts: Facts, directory: DirectoryFacts, isRemoved: boolean): Re
     return { evidence: [...damage, ALL_DAMAGED], next };
   }
   const voters = others.filter(({ isLearner }) => !isLearner);
-  const replace = replacementAmong(facts, directory, own, voters);
+  const lost = lostMajority(facts, directory, members);
+  if (lost !== undefined) return withoutMajority(facts, directory, lost);
+  // Members with such damage go on serving, so one of them may lead, and would send it again.
+  const mayGetDamage =
+    directory.isMismatched && all.filter(({ isMismatched }) => isMismatched).length > 1;
+  const rejoin = mayGetDamage ? rejoinWithQuorum : rejoinProcedure;
+  const replace = replacementAmong(facts, directory, own, voters, rejoin);
   const next =
     donors.state === 'intact' || voters.length === 0
       ? [replace]
       : [allOrNothing(replace, LAST_RESORT)];
-  // Members with such damage go on serving, so one of them may lead, and would send it again.
-  if (directory.isMismatched && all.filter(({ isMismatched }) => isMismatched).length > 1) {
+  if (mayGetDamage) {
     const text =
       'Start the other members. A replaced member gets the data of the leader, so transfer leadership to an intact one with `etcdkit move-leader`';
     return { next: [allOrNothing({ text }, ...next)] };
   }
-  return withSelfRepair(directory, own, voters.length, next);
+  return withSelfRepair(facts, directory, own, voters.length, next);
+}
+
+/**
+ * Returns the directories of the voters that cannot start, if they are several, and too many for
+ * the rest to have quorum. No member can be removed then.
+ */
+function lostMajority(
+  facts: Facts,
+  directory: DirectoryFacts,
+  members: readonly MemberFacts[],
+): readonly DirectoryFacts[] | undefined {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const lost = salvageable(facts, directory).filter(
+    ({ memberId, damage, isMismatched, isRepairable, isLogDamaged }) =>
+      voters.some(({ id }) => id === memberId) &&
+      damage.length > 0 &&
+      !isMismatched &&
+      (!isRepairable || isLogDamaged),
+  );
+  const isLost = lost.length > 1 && 2 * (voters.length - lost.length) <= voters.length;
+  return isLost && lost.includes(directory) && !hasLeader(facts) ? lost : undefined;
+}
+
+/**
+ * Returns the remedy if the intact voters are no majority: one of them becomes a cluster of its own.
+ * The damaged directories are salvaged with it, since they may have writes that it has missed.
+ */
+function withoutMajority(
+  facts: Facts,
+  directory: DirectoryFacts,
+  lost: readonly DirectoryFacts[],
+): Remedy {
+  const names = listText(lost.flatMap(({ self }) => (self ? nameOf(self) : [])).sort());
+  const evidence = [...directory.damage, `${names} are damaged, so the others have no quorum`];
+  const all = salvageable(facts, directory);
+  const best = all.find(({ damage, self }) => damage.length === 0 && self?.isLearner === false);
+  if (best?.self === undefined) {
+    const text = 'Stop all members, and run the doctor on all their data directories, or on copies';
+    const paths = all.map(({ path }) => path);
+    return {
+      evidence,
+      next: [{ text, command: fileCommand(['doctor', ...paths, 'OTHER_DATA_DIR']) }],
+    };
+  }
+  const text = `Stop all members, and build a single-member cluster for ${nameOf(best.self)} from all that is left of them`;
+  const first = facts.directories.find((each) => lost.includes(each)) ?? directory;
+  const together = [best, ...all.filter((each) => each !== best)];
+  const salvage =
+    first === directory
+      ? salvageProcedure(facts, best, best.self, text, together)
+      : { text: `First take the steps for ${first.path}` };
+  const doctor = ['doctor', directory.path, ...walFlag(directory.walDirectory)];
+  const join: Step = {
+    text: 'Let the other members join it, one after the other. This prints the commands for this one',
+    command: commandAt(facts, doctor, best.self.clientUrls.slice(0, 1)),
+  };
+  return { evidence, next: [allOrNothing(salvage, join)] };
 }
 
 /** Returns the steps for a directory that no longer says which of `memberCount` members owns it. */
@@ -122,6 +184,7 @@ function unknownOwnerSteps(
  * If an etcdkit member can repair the damage at its next start, advises that before `otherwise`.
  */
 function withSelfRepair(
+  facts: Facts,
   { path, isRepairable, isLogDamaged }: DirectoryFacts,
   own: MemberFacts,
   otherVoters: number,
@@ -132,7 +195,8 @@ function withSelfRepair(
   const lacksMajority = otherVoters < (own.isLearner ? 1 : 2);
   if (!isRepairable || (isLogDamaged && lacksMajority)) return { next: otherwise };
   const [part, source] = isLogDamaged ? ['log', 'the others'] : ['database', 'another member'];
-  const text = `Start ${nameOf(own)} again: it repairs its ${part} from ${source}. Take the next steps only if it exits instead`;
+  const others = hasLeader(facts) ? '' : ', and the others unless they run';
+  const text = `Start ${nameOf(own)} again${others}: it repairs its ${part} from ${source}. Take the next steps only if it exits instead`;
   return {
     title: `The ${part} in ${path} is damaged`,
     next: [allOrNothing({ text }, ...otherwise)],
@@ -182,12 +246,7 @@ export function replacementProcedure(
 ): Procedure {
   const voters = facts.members.filter(({ id, isLearner }) => id !== own.id && !isLearner);
   if (own.clientUrls.length === 0) return rejoinProcedure(facts, own, directory);
-  const replacement = replacementAmong(facts, directory, own, voters);
-  if (hasLeader(facts) || voters.length < 2) return replacement;
-  return allOrNothing(
-    { text: 'First restore quorum among the other members: replacing a member requires it' },
-    replacement,
-  );
+  return replacementAmong(facts, directory, own, voters);
 }
 
 /**
@@ -200,6 +259,7 @@ function replacementAmong(
   directory: DirectoryFacts | undefined,
   own: MemberFacts,
   voters: readonly MemberFacts[],
+  rejoin = rejoinProcedure,
 ): Procedure {
   const [first] = voters;
   if (first === undefined) {
@@ -211,11 +271,13 @@ function replacementAmong(
       [{ text: 'No other voter has the data, so restore a backup', command }],
     );
   }
-  if (voters.length > 1 || own.isLearner) return rejoinProcedure(facts, own, directory);
+  // A cluster that does not list the member, as after a salvage, has quorum without it.
+  const isUnlisted = hasLeader(facts) && facts.members.every(({ id }) => id !== own.id);
+  if (voters.length > 1 || own.isLearner || isUnlisted) return rejoin(facts, own, directory);
   const text = `${nameOf(first)} has no quorum without ${nameOf(own)}. Stop it, run \`etcdkit salvage\` on its data directory, and start it on the result, which has no other members. With --force-new-cluster it could lose its last writes`;
   return allOrNothing(
     procedure(['restore'], [{ text }]),
-    rejoinProcedure({ ...facts, members: [first] }, own, directory),
+    rejoinWithQuorum({ ...facts, members: [first] }, own, directory),
   );
 }
 

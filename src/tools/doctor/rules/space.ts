@@ -8,7 +8,7 @@
 import { counted } from '../../../base/counted.js';
 import { formatGoMillis, humanizeBytes } from '../../../base/go-format.js';
 import { HOUR } from '../../../base/period.js';
-import { clusterCommand, commandLine } from '../advice.js';
+import { clusterCommand } from '../advice.js';
 import type { CurrentKeys, Facts, ServerFacts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import { total } from '../series/metrics.js';
@@ -266,12 +266,10 @@ function recovery(facts: Facts): Step {
 }
 
 function makeRoom(facts: Facts): readonly Step[] {
-  const [server] = answering(facts);
-  const words = ['etcdkit', 'data', 'du', server?.endpoint ?? '', ...facts.connectionFlags];
   return [
     {
       text: 'If current keys need the space, see which, and delete some or start the members with a larger --quota-backend-bytes',
-      command: commandLine(words),
+      command: clusterCommand(facts, ['data', 'du'], answering(facts).slice(0, 1)),
       optional: true,
     },
   ];

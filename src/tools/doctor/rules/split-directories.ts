@@ -4,13 +4,11 @@
  */
 
 import { listText } from '../../../base/list-text.js';
-import { commandAt, fileCommand, OTHER_FLAGS, startCommand } from '../advice.js';
+import { commandAt, fileCommand } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { nameOf } from '../member-state.js';
-import { platformOf } from '../platform.js';
 import { allOrNothing, asOptional } from '../procedure.js';
-import { rejoinProcedure } from '../rejoin-steps.js';
-import { startStep } from '../settings-advice.js';
+import { rejoinWithQuorum, startOn } from '../rejoin-steps.js';
 import { shareAddress } from '../urls.js';
 import { type Advice, type DraftVerdict, OBSERVED, type Rule, type Step } from '../verdict.js';
 
@@ -144,22 +142,12 @@ function remedy(facts: Facts, { group, expected, outsider }: Split): readonly Ad
   if (2 * present.length <= voters.length) return [compare, askAgain];
 
   const replacement = allOrNothing(
-    ...group.map((directory) => startOn(facts, directory)),
-    rejoinProcedure({ ...facts, members }, expected, outsider),
+    ...group.map((directory) => startOn(facts, directory, directory.self)),
+    rejoinWithQuorum({ ...facts, members }, expected, outsider),
   );
   const { revision } = outsider;
   if (revision !== undefined && revision <= EMPTY_STORE_REVISION) return [replacement];
   const names = listText(group.map(({ self }) => nameOf(self)));
   const text = `To keep the data in ${outsider.path}, leave ${names} stopped. To keep theirs, take the next steps: what was written to ${nameOf(expected)} alone then stays only in its old data`;
   return [compare, asOptional(allOrNothing({ text }, replacement))];
-}
-
-function startOn(facts: Facts, directory: Startable): Step {
-  const name = nameOf(directory.self);
-  const settings = facts.settings?.find((each) => each.directory === directory.path);
-  const configured = { name, settings, directory };
-  const step = { ...startStep(configured, 'start'), text: `Start ${name}` };
-  if (settings !== undefined || platformOf(configured) !== undefined) return step;
-  const command = startCommand(directory, directory.self);
-  return { ...step, text: `Start ${name} ${OTHER_FLAGS}`, command };
 }

@@ -5,7 +5,7 @@
  */
 
 import { listText } from '../../../base/list-text.js';
-import { commandAt, OTHER_FLAGS, startCommand } from '../advice.js';
+import { commandAt, hasFlag, OTHER_FLAGS, startCommand } from '../advice.js';
 import type { Facts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import { kubectl, logCommand, platformOf } from '../platform.js';
@@ -60,7 +60,7 @@ export function moreEvidenceSteps(facts: Facts, subject: Subject | undefined): r
   const { settings, directory, log } = subject ?? {};
   if (log?.isOfEtcd && settings !== undefined) return [];
   const named = facts.servers.filter(({ isNamed }) => isNamed).map(({ endpoint }) => endpoint);
-  const isInFlags = facts.connectionFlags.some((flag) => /^--(kubeadm|static-pod)/.test(flag));
+  const isInFlags = hasFlag(facts, 'kubeadm', 'static-pod');
   const doctor = commandAt(
     facts,
     [
