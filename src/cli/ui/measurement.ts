@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/platform/time/clock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { DatabaseState } from '../../tools/sources/abilities.js';
+import type { Kept } from './page/api.js';
 
 /** A larger source is measured again only if the user asks for it. */
 const MAX_FOLLOWED_BYTES = 20_000_000;
@@ -22,11 +23,8 @@ export interface MeasurementRequest<Result> {
   measure(): Promise<Result>;
 }
 
-export interface Measured<Result> {
+export interface Measured<Result> extends Kept {
   readonly outcome: PromiseSettledResult<Result>;
-  readonly ageMillis: number;
-  /** Whether the source has changed since. */
-  readonly isOutdated: boolean;
 }
 
 /**
@@ -64,7 +62,7 @@ export class Measurement<Result extends { readonly bytes: number }> {
       this.#last = { outcome, stamp, startedAt, endedAt: this.#clock.monotonicMillis() };
     }
     const last = this.#last;
-    const ageMillis = Math.round(this.#clock.monotonicMillis() - last.startedAt);
+    const ageMillis = Math.max(0, Math.round(request.arrivedAt - last.startedAt));
     return { outcome: last.outcome, ageMillis, isOutdated: last.stamp !== stamp };
   }
 

@@ -13,7 +13,7 @@ import type { Source } from '../../tools/sources/open/open-source.js';
 import { uncountedLine } from '../files/disk-usage-report.js';
 import type { Progress } from '../reading.js';
 import { type Measured, Measurement, type MeasurementRequest } from './measurement.js';
-import type { Space, Usage } from './page/api.js';
+import type { Kept, Space, Usage } from './page/api.js';
 import type { Query } from './page/query.js';
 import type { ShownSource } from './shown-source.js';
 
@@ -58,7 +58,9 @@ export class SpaceMeter {
 
   async space(query: Query, signal: AbortSignal): Promise<Space> {
     const prefix = this.#source.within(query.prefix);
-    const asked = { prefix, wish: query.wish, arrivedAt: nodeClock.monotonicMillis() };
+    // After a restore, no figure of the old cluster may stay, whatever new ones cost.
+    const wish = query.wish && `${this.#source.history} ${query.wish}`;
+    const asked = { prefix, wish, arrivedAt: nodeClock.monotonicMillis() };
     let note = 'Only current values are counted, without their history.';
     const wantsHistory = this.#source.keys.kind !== 'cluster' || query.history !== undefined;
     if (wantsHistory) {
@@ -81,7 +83,8 @@ export class SpaceMeter {
       separator,
       onProgress: this.#onProgress,
     };
-    const state = await storedState(options);
+    const { stamp, bytes } = await storedState(options);
+    const state = { stamp: `${this.#source.history} ${stamp}`, bytes };
     const measured = await this.#stored.get({
       ...asked,
       state,
@@ -108,7 +111,7 @@ export class SpaceMeter {
     this.#listings.set(prefix, listing);
     const [oldest = prefix] = this.#listings.keys();
     if (this.#listings.size > KEPT_LISTINGS) this.#listings.delete(oldest);
-    const state = { stamp: String(current) };
+    const state = { stamp: `${this.#source.history} ${current}` };
     const measured = await listing.get({
       ...asked,
       state,
@@ -225,10 +228,7 @@ function resultOf<Result>({ outcome }: Measured<Result>): Result {
   return outcome.value;
 }
 
-function ageOf({
-  ageMillis,
-  isOutdated,
-}: Measured<unknown>): Pick<Space, 'ageMillis' | 'isOutdated'> {
+function ageOf({ ageMillis, isOutdated }: Kept): Kept {
   return { ageMillis, isOutdated };
 }
 

@@ -299,7 +299,15 @@ export interface Usage {
   readonly children?: readonly Usage[];
 }
 
-export interface Space {
+/** An answer that the server keeps, because it may be dear. */
+export interface Kept {
+  /** How long before the request it was measured; 0 if it was measured for it. */
+  readonly ageMillis: number;
+  /** Whether the source has changed since. */
+  readonly isOutdated: boolean;
+}
+
+export interface Space extends Kept {
   readonly revision: number;
   /** Largest first. */
   readonly entries: readonly Usage[];
@@ -308,9 +316,6 @@ export interface Space {
     | { readonly bytes: number; readonly usedBytes: number; readonly compactedBytes: number }
     | undefined;
   readonly notes: readonly string[];
-  /** How long ago the measurement began, and whether the source has changed since. */
-  readonly ageMillis: number;
-  readonly isOutdated: boolean;
   /** Whether the history could not be measured. A note says why. */
   readonly hasFailed?: boolean;
 }

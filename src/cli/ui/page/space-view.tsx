@@ -28,7 +28,7 @@ function nameOf({ name, isRest }: Usage, parent: string): string {
  */
 export function SpaceView({ overview, query }: ViewProps) {
   const { prefix = overview.prefix, history } = query;
-  const answer = useAnswer('space', { prefix, history }, { cost: history ? 'dear' : 'paced' });
+  const answer = useAnswer('space', { prefix, history }, { cost: 'kept' });
   const isCluster = overview.kind === 'cluster';
   return (
     <section class="card" aria-label="Space">
@@ -46,6 +46,11 @@ export function SpaceView({ overview, query }: ViewProps) {
           <>
             <Figures space={space} />
             <Notes notes={space.notes} />
+            {space.hasFailed && (
+              <button type="button" onClick={answer.refresh}>
+                Try again
+              </button>
+            )}
             {space.entries.length === 0 ? (
               <p class="empty">No keys.</p>
             ) : (

@@ -1,7 +1,7 @@
 import { QueryClient, useQuery } from '@tanstack/preact-query';
 import { createContext } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef } from 'preact/hooks';
-import type { Answers, Failure, Overview } from './api.js';
+import type { Answers, Failure, Kept, Overview } from './api.js';
 import { formatQuery, type Query } from './query.js';
 
 /*
@@ -16,6 +16,7 @@ import { formatQuery, type Query } from './query.js';
  *   useAnswer('value', query)                       asked for again at each change of the source
  *   useAnswer('level', query, { cost: 'paced' })    the same, with pauses that grow with its cost
  *   useAnswer('search', query, { cost: 'dear' })    shows its age and a button instead
+ *   useAnswer('space', query, { cost: 'kept' })     the server keeps it, and says if it is outdated
  *   useAnswer('value', query, { isPast: true })     new revisions do not concern it
  *
  * In all cases an answer disappears when the history is replaced, as by a restore, and a failure is
@@ -37,9 +38,12 @@ const STOPPED: Failure = {
   hint: 'If it has exited, start it again and open the new address.',
 };
 
+/** Changes with each load of the page and each refresh by the user. See `measurement.ts`. */
+let wish = Math.random();
+
 interface Renewal {
   /** Default: cheap. */
-  readonly cost?: 'cheap' | 'paced' | 'dear';
+  readonly cost?: 'cheap' | 'paced' | 'dear' | 'kept';
   /** Whether only `version` outdates the answer, as if it is about revisions that are over. */
   readonly isPast?: boolean;
   /** When this changes, the answer is asked for again at once, whatever it costs. */
@@ -147,7 +151,8 @@ export function useAnswer<Path extends keyof Answers>(
   if (poll?.overview === undefined) throw new Error('a pane needs the overview');
   const { overview, polledAt, failedAt, countStale } = poll;
   const url = query && `api/${path}?${formatQuery(query)}`;
-  const state = isPast ? '' : JSON.stringify([overview.revisions, overview.storage]);
+  const isKept = cost === 'kept';
+  const state = isPast || isKept ? '' : JSON.stringify([overview.revisions, overview.storage]);
   type Stamped = Outcome<Answers[Path]> & Pick<Renewal, 'version'> & { readonly state: string };
   const {
     data: last,
@@ -157,11 +162,16 @@ export function useAnswer<Path extends keyof Answers>(
     queryKey: [overview.history, url],
     queryFn: async ({ queryKey, signal }) => {
       const before = queryClient.getQueryData<Stamped>(queryKey);
-      return { ...(await ask(url ?? '', signal, before)), state, version };
+      const asked = isKept ? `${url}&wish=${wish}` : (url ?? '');
+      return { ...(await ask(asked, signal, before)), state, version };
     },
     enabled: url !== undefined,
   });
-  const refresh = (): void => void refetch({ cancelRefetch: false });
+  const askAgain = (): void => void refetch({ cancelRefetch: false });
+  const refresh = (): void => {
+    if (isKept) wish = Math.random();
+    askAgain();
+  };
 
   const took = last ? last.endedAt - last.startedAt : 0;
   const isDear = cost === 'dear' || (cost === 'paced' && took > DEAR_MILLIS);
@@ -175,24 +185,29 @@ export function useAnswer<Path extends keyof Answers>(
       const isBack = isReadable && failedAt >= last.startedAt;
       return isBack || waited > Math.min(took / PACED_SHARE, isDear ? Infinity : MAX_RETRY_MILLIS);
     }
+    if (isKept) return waited > 0;
     if (!isBehind || !isReadable || isDear) return false;
     return cost === 'cheap' || waited > took / PACED_SHARE;
   };
   useEffect(() => {
-    if (!isFetching && isDue()) refresh();
+    if (!isFetching && isDue()) askAgain();
   }, [polledAt, version, isFetching]);
 
   const confirmedAt = useRef(0);
   if (!isBehind) confirmedAt.current = polledAt;
   const lag = polledAt - Math.max(confirmedAt.current, last?.askedAt ?? 0);
-  const isOutdated = last?.failure !== undefined || (isBehind && (isDear || lag > LAG_MILLIS));
+  const kept = isKept ? (last?.data as Kept | undefined) : undefined;
+  const isKeptTooLong = kept?.isOutdated === true && kept.ageMillis > LAG_MILLIS;
+  const isOutdated =
+    last?.failure !== undefined || isKeptTooLong || (isBehind && (isDear || lag > LAG_MILLIS));
   const isStale = isOutdated && !last?.isRefused;
   useLayoutEffect(() => {
     if (!isStale) return undefined;
     countStale(1);
     return () => countStale(-1);
   }, [isStale]);
-  const { data, failure, askedAt } = last ?? {};
+  const { data, failure } = last ?? {};
+  const askedAt = last?.askedAt && last.askedAt - (kept?.ageMillis ?? 0);
   return { data, failure, askedAt, isOutdated, isAsking: isFetching, refresh };
 }
 
