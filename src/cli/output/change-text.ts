@@ -94,7 +94,8 @@ export function contentDiff(
   decoding: ShownOptions,
 ): string[] {
   const textOf = (keyValue: MarkedKeyValue | undefined, earlier?: MarkedValue) =>
-    keyValue && shownValue(keyValue.key, keyValue.value, 'auto', { ...decoding, earlier });
+    keyValue &&
+    shownValue(keyValue.key, keyValue.value, 'auto', { ...decoding, earlier, escapesText: true });
   const lines = valueDiff(textOf(before), textOf(after, before?.value));
   // Two different values can look the same if they differ only in what is left out, such as a
   // Kubernetes object's `managedFields`.

@@ -2,14 +2,14 @@
 import { keyBytes } from '../../base/bytes.js';
 import { prefixRange } from '../../base/key-range.js';
 import { boundsOf, type RangeBounds } from '../../base/range-bounds.js';
-import { shownKey, shownText } from '../../base/shown-key.js';
+import { shownKey, shownLine } from '../../base/shown-key.js';
 import type { ChangeFacts, DeletionCause } from '../../tools/read/change-facts.js';
 import { leaseId } from './go-text.js';
 import type { Members } from './record-fields.js';
 
 /** Returns escaped phrases such as `was pg1` and `lease 694d9b2c51e07a0c (30 s)`. */
 export function factWords({ value, lease, cause }: ChangeFacts, isDelete: boolean): string[] {
-  const words = value === undefined ? [] : [`${isDelete ? 'was ' : ''}${shownText(value)}`];
+  const words = value === undefined ? [] : [`${isDelete ? 'was ' : ''}${shownLine(value)}`];
   if (cause !== undefined && cause.kind !== 'request') return [...words, causeWords(cause)];
   if (lease === undefined) return words;
   const name = `lease ${leaseId(lease.id)}`;

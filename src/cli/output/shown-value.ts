@@ -1,7 +1,7 @@
 /** Turns a stored value into text for people, and decodes it if it is a Kubernetes object. */
 
 import { quoteGo } from '../../base/go-format.js';
-import { plainText, shownKey } from '../../base/shown-key.js';
+import { plainText, shownKey, unescapedText, withEscapes } from '../../base/shown-key.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { objectDocument, withoutBookkeeping } from '../../tools/decoding/object-document.js';
 import {
@@ -20,6 +20,11 @@ export interface ShownOptions extends DecodeOptions {
    * fields and would clutter a diff, such as `managedFields` and `generation`. Default: false.
    */
   readonly hidesBookkeeping?: boolean | undefined;
+  /**
+   * Whether a text with invisible characters is returned with escapes, and not as binary data. Its
+   * lines can then be read and compared, but its bytes cannot be recovered. Default: false.
+   */
+  readonly escapesText?: boolean | undefined;
 }
 
 /**
@@ -46,5 +51,7 @@ export function shownValue(
   if (encoding === 'hex' || encoding === 'base64') return bytes.toString(encoding);
   const text = plainText(bytes);
   if (text !== undefined) return text;
+  const unescaped = options.escapesText ? unescapedText(bytes) : undefined;
+  if (unescaped !== undefined) return withEscapes(unescaped);
   return encoding === 'auto' ? bytes.toString('base64') : quoteGo(bytes);
 }

@@ -8,11 +8,13 @@ const MAX_CHANGED_LINES = 2_000;
 
 /**
  * Returns the lines of a unified diff without the file headers: `@@ -1,2 +1,3 @@`, then removed
- * lines with `-`, added lines with `+` and context lines with a space. A trailing line break is
- * ignored. `undefined` stands for a value that does not exist.
+ * lines with `-`, added lines with `+` and context lines with a space. If only one of two values ends
+ * with a line break, a line that begins with `\` marks the other. `undefined` stands for a value that does not exist.
  */
 export function valueDiff(before: string | undefined, after: string | undefined): string[] {
-  const [old, current] = [ended(before), ended(after)];
+  const endsAlike =
+    before === undefined || after === undefined || before.endsWith('\n') === after.endsWith('\n');
+  const [old, current] = endsAlike ? [ended(before), ended(after)] : [before, after];
   const options = { context: CONTEXT_LINES, maxEditLength: MAX_CHANGED_LINES };
   const patch = structuredPatch('', '', old, current, '', '', options);
   // There is no patch if more than MAX_CHANGED_LINES differ. In that case, show all old lines as

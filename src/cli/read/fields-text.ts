@@ -3,14 +3,17 @@
  * the change itself stays: `image: …/checkout:v1.41.0 -> …/checkout:v1.42.0`.
  */
 
-import { shownText } from '../../base/shown-key.js';
+import { quoteGo } from '../../base/go-format.js';
+import { shownLine, shownText } from '../../base/shown-key.js';
 import type { ChangeSummary } from '../../tools/read/describe-change.js';
 import { clipped, textWidth } from '../output/text-width.js';
 
 export type ChangedFields = Pick<ChangeSummary, 'fields' | 'moreFields'>;
 type Field = ChangedFields['fields'][number];
+/** A part of a value, and the ellipses that stand for what is before and behind it. */
+type Excerpt = readonly [lead: string, text: string, rest: string];
 /** Returns what is shown of the values before and after a change. */
-type Excerpts = (before: string, after: string) => (text: string) => string;
+type Excerpts = (before: string, after: string) => (text: string) => Excerpt;
 
 /** A line names at most this many fields, and shows this many characters of a value. */
 export const SHOWN_FIELDS = 3;
@@ -64,15 +67,29 @@ function shortest(change: ChangedFields, columns: number): string {
 }
 
 function joined({ fields, moreFields }: ChangedFields, count: number, excerpts: Excerpts): string {
-  const shown = fields.slice(0, count).map(({ path, before, after }) => {
-    const excerpt = excerpts(before ?? '', after ?? '');
-    const [old, current] = [before, after].map((text) =>
-      text === undefined ? '(none)' : excerpt(text),
-    );
-    return `${path === '' ? '' : `${shownText(path)}: `}${old} -> ${current}`;
+  const shown = fields.slice(0, count).map((field) => {
+    const { path, before = '(none)', after = '(none)' } = shownField(field, excerpts);
+    return `${path === '' ? '' : `${shownText(path)}: `}${before} -> ${after}`;
   });
   const more = fields.length - shown.length + moreFields;
   return [...shown, ...(more > 0 ? [`and ${more} more`] : [])].join(', ');
+}
+
+/** Returns a field with up to `length` characters of each value, escaped, for a layout of its own. */
+export function shortField(field: Field, length: number): Field {
+  return shownField(field, aroundDifference(length));
+}
+
+function shownField({ path, before, after }: Field, excerpts: Excerpts): Field {
+  const excerpt = excerpts(before ?? '', after ?? '');
+  const [old, current] = [before, after].map((text) =>
+    text === undefined ? undefined : excerpt(text),
+  );
+  // Without quotes and escapes, values that differ only in their spaces would look the same.
+  const look = ([, text]: Excerpt): string => text.replace(/[^\S\n\t]/g, ' ').trim();
+  const shown = old && current && look(old) === look(current) ? quoteGo : shownLine;
+  const textOf = ([lead, text, rest]: Excerpt): string => lead + shown(text) + rest;
+  return { path, before: old && textOf(old), after: current && textOf(current) };
 }
 
 const fromDifference: Excerpts = (before, after) => {
@@ -103,9 +120,8 @@ function wordBreak(text: string, from: number, to: number): number {
   return from + (found.find((at) => at >= 0) ?? 0);
 }
 
-function part(text: string, from: number, to: number, ellipsis: string): string {
-  const [lead, rest] = [from > 0 ? ellipsis : '', to < text.length ? ellipsis : ''];
-  return lead + shownText(text.slice(from, to)) + rest;
+function part(text: string, from: number, to: number, ellipsis: string): Excerpt {
+  return [from > 0 ? ellipsis : '', text.slice(from, to), to < text.length ? ellipsis : ''];
 }
 
 function sharedStart(before: string, after: string): number {

@@ -73,7 +73,11 @@ function valueText(keyValue: KeyValue, decoding: DecodeOptions): string[] {
     `${countText(value.length)} bytes`,
     ...(lease === 0n ? [] : [`lease ${leaseId(lease)}`]),
   ];
-  return [facts.join(', '), '', ...shownValue(key, value, 'auto', decoding).split('\n')];
+  return [
+    facts.join(', '),
+    '',
+    ...shownValue(key, value, 'auto', { ...decoding, escapesText: true }).split('\n'),
+  ];
 }
 
 /** Shows the versions of a key, newest first, and the differences between them. */

@@ -1,6 +1,6 @@
 import { plainObject } from '../../base/plain-value.js';
 import { Secret } from '../../base/secret.js';
-import { plainText } from '../../base/shown-key.js';
+import { unescapedText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import {
   type DecodedValue,
@@ -126,9 +126,9 @@ export function shownObject(
   return Buffer.isBuffer(content) ? undefined : content;
 }
 
-/** Returns a value as text. Undefined if it is binary, or is marked. */
+/** Returns a value as text, which is not yet escaped. Undefined if it is binary, or is marked. */
 export function textOf(value: MarkedValue): string | undefined {
-  return value instanceof SecretValue ? undefined : plainText(value);
+  return value instanceof SecretValue ? undefined : unescapedText(value);
 }
 
 function bytesIn(value: MarkedValue): Buffer {

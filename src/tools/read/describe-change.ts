@@ -4,6 +4,7 @@
  * this summary.
  */
 
+import { plainJson } from '../../base/plain-value.js';
 import type { DecodedValue, DecodeOptions } from '../decoding/decode-value.js';
 import { progressOf } from '../decoding/heartbeats.js';
 import {
@@ -132,15 +133,19 @@ export function describeChange(
     ...(gap && { gap }),
     user: origin?.user || undefined,
     manager: isRestored ? undefined : writer?.manager,
-    fields: differences.slice(0, MAX_FIELDS).map((field) => ({
-      ...field,
-      before: fieldText(field.before),
-      after: fieldText(field.after),
-    })),
+    fields: differences.slice(0, MAX_FIELDS).map(changedField),
     moreFields: Math.max(0, differences.length - MAX_FIELDS),
     facts: changeFacts(change, (before ?? after) !== undefined),
     routine,
   };
+}
+
+function changedField({ path, before, after }: FieldDifference): ChangedField {
+  const [old, current] = [fieldText(before), fieldText(after)];
+  // Only JSON tells the number 80 from the string "80".
+  if (old === current && before !== after && before !== undefined && after !== undefined)
+    return { path, before: plainJson(before), after: plainJson(after) };
+  return { path, before: old, after: current };
 }
 
 interface Comparison {

@@ -6,6 +6,7 @@ describe('a shown key', () => {
     ['text as it is', 'a/b ü', 'a/b ü'],
     ['control characters in quotes', 'a\x1b[2J', '"a\\x1b[2J"'],
     ['line breaks in quotes', 'a\nb', '"a\\nb"'],
+    ['a no-break space in quotes', 'a\u00a0b', '"a\\u00a0b"'],
     ['the empty key in quotes', '', '""'],
     ['a leading quotation mark in quotes', '"a"', '"\\"a\\""'],
   ])('has %s', (_name, key, shown) => {
@@ -23,6 +24,11 @@ describe('a shown value', () => {
 
   it('is shown as text, with its line breaks', () => {
     expect(shownValue(key, Buffer.from('a\n\tb'))).toBe('a\n\tb');
+  });
+
+  it('is text with any kind of space, but not with a character that reorders it', () => {
+    expect(shownValue(key, Buffer.from('a\u00a0b\u3000c'))).toBe('a\u00a0b\u3000c');
+    expect(shownValue(key, Buffer.from('a\u202eb'), 'text')).toBe('"a\\u202eb"');
   });
 
   it('that is not text is shown as base64, or quoted on request', () => {
