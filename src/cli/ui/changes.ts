@@ -1,16 +1,17 @@
 import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { firstIndex } from '../../base/sorted-keys.js';
 import { ToolError } from '../../base/tool-error.js';
-import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { objectNameOfKey } from '../../tools/decoding/object-name.js';
 import { routineOfKey } from '../../tools/decoding/routine-changes.js';
 import { describeChange } from '../../tools/read/describe-change.js';
 import { HistoryReader } from '../../tools/read/history.js';
-import { knownKey } from '../../tools/sources/gaps.js';
+import { knownKey, newestFirst } from '../../tools/sources/gaps.js';
 import { type KeyChange, keyHistory } from '../../tools/sources/key-history.js';
-import { keyAt, prefixRange } from '../../tools/sources/source.js';
+import { type KeySource, keyAt, prefixRange } from '../../tools/sources/source.js';
 import { type Obstacle, standingOf } from '../../tools/write/actions/taken-back.js';
 import { factWords } from '../output/fact-words.js';
+import { shortField } from '../read/fields-text.js';
 import type { IndexedChange } from './indexed-change.js';
 import type { Change, ChangeDetail, ChangeList, KeyHistory } from './page/api.js';
 import type { Query } from './page/query.js';
@@ -37,6 +38,8 @@ const MAX_READ_CHANGES = 10_000;
  */
 const MAX_COUNTED_CHANGES = 2500;
 const KEPT_DESCRIPTIONS = 2 * MAX_READ_CHANGES;
+/** Unasked, the deletion of a key is looked for in this many backups and gaps between them. */
+const MAX_SEARCHED_PARTS = 6;
 const SHOWN_FIELDS = 2;
 const FIELD_CHARACTERS = 120;
 
@@ -191,10 +194,9 @@ export class Changes {
     const origin = (await this.#source.origins())?.get(change.keyValue.modRevision);
     const summary = describeChange({ ...change, origin }, this.#source);
     const { revision, action, user, manager, routine } = summary;
-    const fields = summary.fields.slice(0, SHOWN_FIELDS).map(({ path, before, after }) => ({
-      path: shortened(path),
-      before: before && shortened(before),
-      after: after && shortened(after),
+    const fields = summary.fields.slice(0, SHOWN_FIELDS).map((field) => ({
+      ...shortField(field, FIELD_CHARACTERS),
+      path: shortened(field.path),
     }));
     const moreFields = summary.moreFields + summary.fields.length - fields.length;
     const key = keyText(summary.key);
@@ -285,22 +287,32 @@ export class Changes {
   /** Lists the newest changes of a key, also those from before a deletion. */
   async ofKey(query: Query, signal: AbortSignal): Promise<KeyHistory> {
     const source = this.#source;
-    const range = { key: keyBytes(source.within(query.key)), rangeEnd: EMPTY_BYTES };
-    const reader = new HistoryReader({ range, signal });
-    let newest: readonly KeyChange[] = [];
+    const key = keyBytes(source.within(query.key));
+    const read = async (from: number) => {
+      const reader = new HistoryReader({ range: { key, rangeEnd: EMPTY_BYTES }, signal });
+      let all: readonly KeyChange[] = [];
+      for await (const batch of reader.changes(source.keys, { from })) {
+        all = [...all, ...batch].slice(-PAGE_CHANGES);
+      }
+      const deletions = await deletionsInGaps(source.keys, key, reader.gaps);
+      const newest = [...all, ...deletions]
+        .sort((a, b) => a.keyValue.modRevision - b.keyValue.modRevision)
+        .slice(-PAGE_CHANGES);
+      return { from, reader, newest, count: reader.count + deletions.length };
+    };
     // Unless the query has `from`, a joined history is read only as far back as its newest part,
     // usually what the running cluster still has. Otherwise a click on a key would search weeks of
     // backups.
     await source.revisions();
-    const from = revisionOf(query.from) ?? source.newestPart() ?? 0;
-    for await (const batch of reader.changes(source.keys, { from })) {
-      newest = [...newest, ...batch].slice(-PAGE_CHANGES);
-    }
+    const recent = await read(revisionOf(query.from) ?? source.newestPart() ?? 0);
+    const mayLookBack = query.from === undefined && recent.from > 0 && recent.count === 0;
+    const earlier = mayLookBack ? await partOfDeletion(source.keys, key, signal) : undefined;
+    const { from, reader, newest, count } = earlier === undefined ? recent : await read(earlier);
     const [oldest, last] = [newest[0], newest.at(-1)].map((each) => each?.keyValue.modRevision);
     await source.awaitTimes(signal, oldest && last ? { from: oldest, to: last } : undefined);
     const described = await Promise.all(newest.toReversed().map((each) => this.#describe(each)));
     const changes = described.map((description) => this.#withTime(description));
-    const { count, compacted, gaps } = reader;
+    const { compacted, gaps } = reader;
     const isAll = from <= 2 || (from <= compacted + 1 && !source.mayHaveOlder);
     return {
       changes,
@@ -310,6 +322,46 @@ export class Changes {
       since: isAll ? undefined : from,
     };
   }
+}
+
+/**
+ * Returns a key's deletions between two backups as changes, which the page can open and take back.
+ * As in the list of all changes, each has the last revision of its gap.
+ */
+function deletionsInGaps(
+  source: KeySource,
+  key: Buffer,
+  gaps: HistoryReader['gaps'],
+): Promise<KeyChange[]> {
+  return Promise.all(
+    gaps
+      .filter(({ hasDeletion }) => hasDeletion)
+      .map(async ({ from, to }) => ({
+        isDelete: true,
+        keyValue: KeyValue.create({ key, modRevision: to }),
+        previous: await knownKey(source, key, from - 1),
+        gap: { from, to },
+      })),
+  );
+}
+
+/**
+ * If a key does not exist, returns the first revision of the part of a joined history in which it
+ * has vanished. Undefined if that is not among the newest {@link MAX_SEARCHED_PARTS}.
+ */
+async function partOfDeletion(
+  source: KeySource,
+  key: Buffer,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  if ((await keyAt(source, key)) !== undefined) return undefined;
+  let parts = 0;
+  for await (const { from } of newestFirst(source)) {
+    signal.throwIfAborted();
+    if ((await knownKey(source, key, from - 1)) !== undefined) return from;
+    if (++parts === MAX_SEARCHED_PARTS) break;
+  }
+  return undefined;
 }
 
 function shortened(text: string): string {

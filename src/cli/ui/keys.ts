@@ -8,7 +8,7 @@ import { leaseId } from '../output/go-text.js';
 import type { DeletedKeys, KeyState, Level, SearchResult } from './page/api.js';
 import type { Query } from './page/query.js';
 import { revisionOf, type ShownSource } from './shown-source.js';
-import { shownValue } from './value-text.js';
+import { searchedText, shownValue } from './value-text.js';
 
 /*
  * Answers the page's requests for the view Keys: one level of the tree of keys, the deleted keys of
@@ -82,6 +82,9 @@ export async function search(
     decoding: source.decoding,
     // Anybody with the URL chooses the pattern.
     skipsSecrets: true,
+    layoutOf: (keyValue) => searchedText(keyValue, source.decoding),
+    literalHint: 'Turn off "Regular expression" to search for plain text.',
+    encryptedHint: '"etcdkit ui --encryption-provider-config FILE" decrypts them',
     signal,
   });
   const matches: SearchResult['matches'][number][] = [];

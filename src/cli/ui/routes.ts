@@ -149,5 +149,6 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
     ],
     progress: progress.take(),
     timesVersion: source.timesVersion,
+    hasTimes: source.hasTimes,
   };
 }

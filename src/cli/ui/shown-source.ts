@@ -19,7 +19,7 @@ import {
   narrowed,
   type TimeBounds,
 } from '../../tools/sources/time/chronology.js';
-import { parseMoment } from '../../tools/sources/time/moment.js';
+import { isMoment, parseMoment } from '../../tools/sources/time/moment.js';
 import { readChronology } from '../../tools/sources/time/read-chronology.js';
 import { ChangeIndex } from './change-index.js';
 import type { Point, Span, Time } from './page/api.js';
@@ -238,6 +238,11 @@ export class ShownSource {
       this.#shown = { from: Math.min(from, known.from), to: Math.max(end, known.to) };
   }
 
+  /** Undefined until the times have been read. */
+  get hasTimes(): boolean | undefined {
+    return this.chronology && this.chronology.evidence.length > 0;
+  }
+
   timeOf(revision: number, stored?: TimeBounds): Time {
     const unknown = { notBefore: undefined, notAfter: undefined };
     const bounds = narrowed(this.chronology?.boundsOf(revision) ?? unknown, stored);
@@ -304,17 +309,24 @@ export class ShownSource {
   ): Promise<{ readonly low: number; readonly high: number; readonly millis?: number }> {
     if (/^\d+$/.test(text)) return { low: Number(text), high: Number(text) };
     const now = nodeClock.wallMillis();
-    const { millis, ageMillis } = parseMoment(keyBytes(text).toString(), 'time', now);
-    if (millis > now) throw new ToolError('invalid-argument', 'this time is in the future');
+    const typed = keyBytes(text).toString();
     await this.readTimes();
+    // The error for an invalid time suggests valid ones, which would be refused next.
+    if (this.hasTimes === false && !isMoment(typed)) throw this.#noTimes();
+    const { millis, ageMillis } = parseMoment(typed, 'time', now);
+    if (millis > now) throw new ToolError('invalid-argument', 'this time is in the future');
     // The times of revisions come from the cluster's clock, so an age such as `2h` is counted back
     // from the present time on that clock, and not on this machine's.
     const offset = ageMillis === undefined ? 0 : this.#clockOffset;
     const chronology = await this.#chronologyNear(millis + offset);
     if (chronology?.evidence.length) return { ...chronology.revisionsAt(millis + offset), millis };
+    throw this.#noTimes();
+  }
+
+  #noTimes(): ToolError {
     const hint =
       "Choose revisions instead. Backups, members that run etcdkit and Kubernetes' Leases have times.";
-    throw new ToolError('invalid-argument', this.timesFailure ?? 'this source has no times', {
+    return new ToolError('invalid-argument', this.timesFailure ?? 'this source has no times', {
       hint,
     });
   }

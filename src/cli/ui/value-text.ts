@@ -1,5 +1,5 @@
 import { isPlainObject, parseJson } from '../../base/plain-value.js';
-import { plainText } from '../../base/shown-key.js';
+import { unescapedText, withEscapes } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../../tools/decoding/decode-value.js';
 import { objectDocument, withoutBookkeeping } from '../../tools/decoding/object-document.js';
@@ -12,16 +12,16 @@ import { valueDiff } from '../output/value-diff.js';
  * `managedFields`; it is hidden unless the user asks.
  */
 
-/** A value or a diff is cut off at these limits, because a browser becomes slow with more text. */
-const MAX_LINES = 5000;
-const MAX_CHARACTERS = 500_000;
 /** Deeper JSON is not indented further, so that its text stays small. */
 const MAX_INDENT = 20;
+/** JSON that would be longer than this with its indentation is shown as it is stored. */
+const MAX_INDENTED_CHARACTERS = 8_000_000;
 const DUMP_WIDTH = 16;
-const CUT = 'Only the beginning is shown. etcdkit get and etcdkit history print all of it.';
 
 interface TextOptions extends DecodeOptions {
   readonly hidesBookkeeping?: boolean;
+  /** Whether JSON is left as it is stored. */
+  readonly keepsSpacing?: boolean;
 }
 
 /**
@@ -30,18 +30,19 @@ interface TextOptions extends DecodeOptions {
 function valueText({ key, value }: KeyValue, options: TextOptions): string {
   const shown = shownContent(key, value, options);
   if (Buffer.isBuffer(shown)) {
-    const text = plainText(shown) ?? withEscapedReturns(shown);
-    return text === undefined ? hexDump(shown) : indentedJson(text);
+    const text = unescapedText(shown);
+    if (text === undefined) return hexDump(shown);
+    return withEscapes(options.keepsSpacing ? text : indentedJson(text));
   }
   return objectDocument(options.hidesBookkeeping ? withoutBookkeeping(shown) : shown);
 }
 
-/**
- * For a text with the line ends of Windows: returns it with each carriage return written as `\r`.
- * Returns undefined if the value is no text even then.
- */
-function withEscapedReturns(value: Buffer): string | undefined {
-  return plainText(Buffer.from(value.toString('latin1').replaceAll('\r', '\\r'), 'latin1'));
+/** Returns the text in which a user may have seen what they search for. A hex dump is none. */
+export function searchedText(keyValue: KeyValue, options: DecodeOptions): string | undefined {
+  const shown = shownContent(keyValue.key, keyValue.value, options);
+  if (!Buffer.isBuffer(shown)) return objectDocument(shown);
+  const text = unescapedText(shown);
+  return text && indentedJson(text);
 }
 
 /**
@@ -55,11 +56,13 @@ function indentedJson(text: string): string {
     depth += change;
     return `\n${'  '.repeat(Math.min(depth, MAX_INDENT))}`;
   };
-  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|\[\]|[{}[\],:\s]/g, (token) => {
+  const indented = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|\[\]|[{}[\],:\s]/g, (token) => {
     if (token === '{' || token === '[') return token + line(1);
     if (token === '}' || token === ']') return line(-1) + token;
     return token === ',' ? `,${line(0)}` : token === ':' ? ': ' : token.trim();
   });
+  if (indented.length > MAX_INDENTED_CHARACTERS) return text;
+  return text.endsWith('\n') ? `${indented}\n` : indented;
 }
 
 function hexDump(value: Buffer): string {
@@ -73,12 +76,6 @@ function hexDump(value: Buffer): string {
   return lines.join('\n');
 }
 
-function bounded(lines: readonly string[]): { lines: string[]; notes: string[] } {
-  const kept = lines.slice(0, MAX_LINES).join('\n');
-  const isCut = lines.length > MAX_LINES || kept.length > MAX_CHARACTERS;
-  return { lines: kept.slice(0, MAX_CHARACTERS).split('\n'), notes: isCut ? [CUT] : [] };
-}
-
 /** Returns the text of a value, and what the reader must know about it. */
 export function shownValue(
   keyValue: KeyValue,
@@ -88,11 +85,8 @@ export function shownValue(
   const { metadata } = decodeValue(key, value, options)?.object ?? {};
   const hasBookkeeping = isPlainObject(metadata) && 'managedFields' in metadata;
   const hidesBookkeeping = hasBookkeeping && options.hidesBookkeeping === true;
-  const { lines, notes } = bounded(
-    valueText(keyValue, { ...options, hidesBookkeeping }).split('\n'),
-  );
-  if (value.length === 0) notes.push('The value is empty.');
-  return { text: lines.join('\n'), notes, hasBookkeeping };
+  const text = valueText(keyValue, { ...options, hidesBookkeeping });
+  return { text, notes: value.length === 0 ? ['The value is empty.'] : [], hasBookkeeping };
 }
 
 /** Returns the lines of a unified diff, and what it leaves out. */
@@ -105,12 +99,9 @@ export function shownDiff(
     before && valueText(before, options),
     after && valueText(after, { ...options, earlier: before?.value }),
   );
-  if (diff.length > 0) {
-    const { lines, notes } = bounded(diff);
-    return { diff: lines, notes };
-  }
-  if (options.hidesBookkeeping)
-    return shownDiff(before, after, { ...options, hidesBookkeeping: false });
+  if (diff.length > 0) return { diff, notes: [] };
+  if (!options.keepsSpacing)
+    return shownDiff(before, after, { ...options, hidesBookkeeping: false, keepsSpacing: true });
   const isSame = before && after && before.value.equals(after.value);
   return {
     diff,

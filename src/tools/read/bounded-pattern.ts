@@ -17,13 +17,16 @@ export interface PatternOptions {
   /** Whether the pattern is plain text instead. */
   readonly isLiteral?: boolean | undefined;
   readonly ignoresCase?: boolean | undefined;
+  /** Tells the user of an invalid pattern how to search for plain text. Default: as in `grep`. */
+  readonly literalHint?: string | undefined;
 }
 
 /**
  * Returns a global expression whose `^` and `$` match at each line.
  * @throws ToolError
  */
-export function compilePattern({ pattern, isLiteral, ignoresCase }: PatternOptions): RegExp {
+export function compilePattern(options: PatternOptions): RegExp {
+  const { pattern, isLiteral, ignoresCase, literalHint } = options;
   const source = isLiteral ? escapedText(pattern) : pattern;
   const modes = ignoresCase ? 'gmi' : 'gm';
   const invalid = (message: string, hint: string) =>
@@ -37,7 +40,10 @@ export function compilePattern({ pattern, isLiteral, ignoresCase }: PatternOptio
     // The mode `u` refuses needless escapes such as `\-`, so it is used only where it matters.
     return new RegExp(source, /\\p\{|\\u\{|\P{ASCII}/iu.test(source) ? `${modes}u` : modes);
   } catch (error) {
-    throw invalid(errorMessage(error), 'with --fixed-strings the pattern is plain text');
+    throw invalid(
+      errorMessage(error),
+      literalHint ?? 'with --fixed-strings the pattern is plain text',
+    );
   }
 }
 

@@ -18,6 +18,8 @@ import { requiredLiterals } from './pattern-literals.js';
 
 /** The punctuation of the lines, and the characters that JSON always escapes. */
 const BETWEEN_WORDS = /[.:[\]{} "\\]/;
+/** What indenting JSON, or writing an object as YAML, may put between its words. */
+const LAYOUT = /[-\s,:'"|>\\[\]{}]+/;
 /** May be a part of a number, a time or a duration. */
 const NUMERIC = /^[-+\deTZhmns]*$/i;
 const KEYWORDS = 'true false null';
@@ -38,17 +40,35 @@ export interface FilterOptions {
   readonly searchesKeys: boolean;
   /** Whether every Secret must pass, so that it can be counted. */
   readonly keepsSecrets: boolean;
+  /** Whether a value must pass if it might match in another layout. */
+  readonly ignoresLayout?: boolean | undefined;
+}
+
+/** Returns a test that passes the text of each value that might match in another layout. */
+export function layoutFilter(pattern: RegExp): (text: string) => boolean {
+  const alternatives = withoutLayout(requiredLiterals(pattern)).map((words) =>
+    words.map((word) => finderOf(word, pattern)),
+  );
+  return (text) => alternatives.some((words) => words.every((word) => word.test(text)));
+}
+
+function withoutLayout(alternatives: readonly string[][]): string[][] {
+  return alternatives.map((all) => all.flatMap((literal) => literal.split(LAYOUT)).filter(Boolean));
+}
+
+function finderOf(literal: string, { ignoreCase }: RegExp): RegExp {
+  return new RegExp(escapedText(literal), ignoreCase ? 'i' : '');
 }
 
 /** Returns undefined if nothing can be ruled out for a pattern. */
 export function searchFilter(
   pattern: RegExp,
-  { searchesKeys, keepsSecrets }: FilterOptions,
+  { searchesKeys, keepsSecrets, ignoresLayout }: FilterOptions,
 ): BytesFilter | undefined {
-  const alternatives = requiredLiterals(pattern);
+  const required = requiredLiterals(pattern);
+  const alternatives = ignoresLayout ? withoutLayout(required) : required;
   if (alternatives.some(({ length }) => length === 0)) return undefined;
-  const finder = (literal: string): RegExp =>
-    new RegExp(escapedText(literal), pattern.ignoreCase ? 'i' : '');
+  const finder = (literal: string): RegExp => finderOf(literal, pattern);
   const contains = (literal: string): Test => {
     const expression = finder(literal);
     return (text) => expression.test(text);

@@ -7,7 +7,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { OperationOptions } from '../../base/operation.js';
 import { isPlainList, isPlainObject, type PlainValue, plainJson } from '../../base/plain-value.js';
-import { plainText, shownKey } from '../../base/shown-key.js';
+import { shownKey, unescapedText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import {
   type DecodedValue,
@@ -21,11 +21,13 @@ import { LastingState } from '../sources/lasting-state.js';
 import { narrowPages } from '../sources/narrow-pages.js';
 import { ALL_KEYS, type BytesFilter, type KeySource, type SourceRange } from '../sources/source.js';
 import { compilePattern, matchAll, type PatternOptions } from './bounded-pattern.js';
-import { searchFilter } from './search-filter.js';
+import { layoutFilter, searchFilter } from './search-filter.js';
 
 const MAX_LINES = 20;
 /** A longer line is cut to this many characters around the match. */
 const LINE_CHARACTERS = 200;
+/** A pattern without spaces and quotes finds the same values in every layout. */
+const DEPENDS_ON_LAYOUT = /[ "']|\\s/;
 
 /**
  * Progress is reported as the number of keys or versions searched. A total that is not known is 0.
@@ -54,6 +56,11 @@ export interface SearchOptions extends PatternOptions, OperationOptions {
    * without its line, which still lets whoever chooses the patterns guess them.
    */
   readonly skipsSecrets?: boolean | undefined;
+  /**
+   * Returns a value as the caller shows it, such as indented. A value that does not match is also
+   * searched in that text, which must hide what `decoding` hides.
+   */
+  readonly layoutOf?: ((keyValue: KeyValue) => string | undefined) | undefined;
   /** Is told about each value whose contents are not searched. */
   readonly onUnsearched?: ((value: UnsearchedValue) => void) | undefined;
 }
@@ -103,10 +110,16 @@ export async function* searchKeys(
 ): AsyncGenerator<SearchMatch[]> {
   const { within = 'both', isWanted, skipsSecrets = false, signal, onProgress } = options;
   const pattern = compilePattern(options);
+  const layoutOf = DEPENDS_ON_LAYOUT.test(pattern.source) ? options.layoutOf : undefined;
+  const mayMatchInLayout = layoutFilter(pattern);
   const filter =
     within === 'keys'
       ? undefined
-      : searchFilter(pattern, { searchesKeys: within === 'both', keepsSecrets: skipsSecrets });
+      : searchFilter(pattern, {
+          searchesKeys: within === 'both',
+          keepsSecrets: skipsSecrets,
+          ignoresLayout: layoutOf !== undefined,
+        });
   // `isWanted` must see every key, because it notes whether anything is selected.
   const batches = versionsOf(source, options, isWanted ? undefined : filter);
   const isCandidate = (each: KeyValue): boolean =>
@@ -130,6 +143,16 @@ export async function* searchKeys(
         .filter(isCandidate)
         .map((each) => [each, within === 'keys' ? undefined : textOf(each, options)] as const);
       const matches = matchAll(texts, matchOf, ([{ key }]) => shownKey(key));
+      if (layoutOf !== undefined) {
+        // Laying out is slow, so it is done for few values, and outside of the pattern's time limit.
+        const others = texts.map(([each, text], at) => {
+          const isLeft = !matches[at] && text !== undefined && mayMatchInLayout(text.shown);
+          const shown = isLeft ? layoutOf(each) : undefined;
+          return [each, shown === undefined ? undefined : { shown }] as const;
+        });
+        for (const [at, match] of matchAll(others, matchOf, ([{ key }]) => shownKey(key)).entries())
+          matches[at] ??= match;
+      }
       Object.assign(progress, { done: progress.done + keyValues.length, total });
       onProgress?.({ ...progress });
       const found = matches.filter((match) => match !== undefined);
@@ -240,7 +263,7 @@ function fieldLines({ kind, object }: DecodedValue, hasContents: boolean): strin
  */
 function addFields(lines: string[], path: string, value: PlainValue, isBase64: boolean): void {
   if (typeof value === 'string') {
-    const text = (isBase64 && plainText(Buffer.from(value, 'base64'))) || value;
+    const text = (isBase64 && unescapedText(Buffer.from(value, 'base64'))) || value;
     for (const line of text.replace(/\n$/, '').split('\n')) lines.push(`${path}: ${line}`);
   } else if (isPlainList(value) && value.length > 0) {
     for (const [at, item] of value.entries()) addFields(lines, `${path}[${at}]`, item, isBase64);

@@ -36,6 +36,8 @@ import { TimeDoubts } from './time-doubts.js';
 
 const SNAPSHOT_HINT =
   'search again, or search a snapshot: "etcdkit snapshot save FILE", and then --from FILE';
+const ENCRYPTED_HINT =
+  '--encryption-provider-config decrypts them; a prefix, --kind or --keys-only leaves them out';
 
 interface SearchQuestionOptions
   extends Omit<
@@ -50,6 +52,8 @@ interface SearchQuestionOptions
   readonly since?: Moment | undefined;
   /** Whether earlier versions and deleted keys are searched, too. */
   readonly searchesHistory: boolean;
+  /** Tells the user what to do about encrypted values. Default: as in `grep`. */
+  readonly encryptedHint?: string | undefined;
 }
 
 export interface SearchSummary {
@@ -102,7 +106,8 @@ export function searchQuestion(
       const origins = obstaclesOf(source).filter(({ kind }) => kind === 'lost-changes');
       for (const each of lost.length > 0 ? origins : []) report(each);
       const estimates = await doubts.shortfalls(source, { range, selection, decoding });
-      for (const each of [...unsearched.shortfalls(), ...estimates]) report(each);
+      for (const each of [...unsearched.shortfalls(options.encryptedHint), ...estimates])
+        report(each);
       const unmatched = selected?.unmatchedText();
       if (unmatched !== undefined) onNotice?.(unmatched);
       // The WAL has further values: those of refused requests, and of its unclear beginning.
@@ -123,7 +128,7 @@ class UnsearchedValues {
     if (detail !== undefined) this.#example ||= `, such as ${shownKey(keyValue.key)}: ${detail}`;
   }
 
-  *shortfalls(): Generator<Shortfall> {
+  *shortfalls(encryptedHint = ENCRYPTED_HINT): Generator<Shortfall> {
     const { secret, encrypted } = this.#counts;
     if (secret > 0) {
       const text = `the contents of ${counted(secret, 'Secret')} were not searched`;
@@ -131,9 +136,7 @@ class UnsearchedValues {
     }
     if (encrypted > 0) {
       const text = `${counted(encrypted, 'encrypted value was', 'encrypted values were')} not searched${this.#example}`;
-      const hint =
-        '--encryption-provider-config decrypts them; a prefix, --kind or --keys-only leaves them out';
-      yield { kind: 'unread', text, hint };
+      yield { kind: 'unread', text, hint: encryptedHint };
     }
   }
 }

@@ -23,8 +23,12 @@ it('says which values it has not searched', async () => {
   expect(await search(source, { q: 'needle' }, signal)).toEqual({
     ...nothing,
     notes: [
-      expect.stringMatching(/^1 encrypted value was not searched.*--encryption-provider-config/),
+      expect.stringMatching(
+        /^1 encrypted value was not searched.*--encryption-provider-config[^-]*$/,
+      ),
       'the contents of 1 Secret were not searched; --show-secrets includes them',
     ],
   });
+  // The text that the page shows is searched too, in which a Secret's contents are hidden.
+  expect((await search(source, { q: `word: ${btoa('needle')}` }, signal)).matches).toEqual([]);
 });

@@ -62,14 +62,20 @@ describe('a value', () => {
     });
   });
 
-  it('is cut with a note if it is huge', () => {
-    const { text, notes } = shownValue(stored('line\n'.repeat(100_000)), {});
-    expect([text.split('\n').length, notes.length]).toEqual([5000, 1]);
+  it('is text with escapes if it has invisible characters, and a dump if it is binary', () => {
+    expect(textOf('["👩\u200d💻\u202e"]')).toBe('[\n  "👩\\u200d💻\\u202e"\n]');
+    expect(textOf('a\0')).toMatch(/^6100 +a\.$/);
+  });
+
+  it('is not indented if that would make it huge', () => {
+    const json = `${'['.repeat(20)}${'0,'.repeat(250_000)}0${']'.repeat(20)}`;
+    expect(textOf(json).length).toBe(json.length);
   });
 
   it('has a difference or a note, whatever has changed', () => {
     expect(shownDiff(stored('a'), stored('a'), {}).notes).toEqual(['The value is the same.']);
-    expect(shownDiff(stored('[1]'), stored('[ 1]'), {}).notes[0]).toContain('not shown');
+    expect(shownDiff(stored('[1]'), stored('[ 1]'), {}).diff).toContain('+[ 1]');
+    expect(shownDiff(stored('[1]'), stored('[1]\n'), {}).diff.join()).toContain('No newline');
     expect(shownDiff(stored('a\n'), stored('a\r\n'), {}).diff).toContain('+a\\r');
   });
 });

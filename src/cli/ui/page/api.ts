@@ -67,6 +67,8 @@ export interface Overview {
    * then fetch their data again.
    */
   readonly timesVersion: number;
+  /** Whether a time can stand for a revision. Undefined until the times have been read. */
+  readonly hasTimes?: boolean | undefined;
 }
 
 /**
@@ -136,6 +138,7 @@ export interface Change {
   readonly user: string | undefined;
   /** The client that made the change according to the object's `managedFields`, such as `helm`. */
   readonly manager: string | undefined;
+  /** Of long values, the part that differs. The values are escaped for display. */
   readonly fields: readonly {
     readonly path: string;
     readonly before: string | undefined;

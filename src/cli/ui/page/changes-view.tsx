@@ -1,11 +1,12 @@
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Actions } from './actions.js';
 import type { Activity, ChangeList, Overview, Span } from './api.js';
 import { ChangeBody, ChangeSummary } from './change.js';
+import { closeOnEscape } from './focus.js';
 import { Check, CloseLink, Crumbs, Loaded, moveFocus, TakeBackCommand } from './parts.js';
 import type { Query } from './query.js';
 import { linkTo, linkWith, navigate, type ViewProps } from './route.js';
-import { numberText, shownKey, spanText, toBytes } from './text.js';
+import { fromBytes, numberText, shownKey, spanText, toBytes } from './text.js';
 import { Timeline } from './timeline.js';
 import { useAnswer } from './use-answer.js';
 
@@ -98,7 +99,11 @@ export function ChangesView({ overview, query }: ViewProps) {
           >
             {isCustom && <option value="custom">Custom period</option>}
             {WINDOWS.map(([value, label]) => (
-              <option key={value} value={value}>
+              <option
+                key={value}
+                value={value}
+                disabled={overview.hasTimes === false && /\D/.test(value)}
+              >
                 {label}
               </option>
             ))}
@@ -127,7 +132,7 @@ export function ChangesView({ overview, query }: ViewProps) {
         </Loaded>
       </section>
       <div class="columns">
-        <section class="card" aria-labelledby="list-title">
+        <section class="card" aria-labelledby="list-title" onKeyDown={closeOnEscape}>
           <div class="bar">
             <h2 id="list-title">{selected ? `Changes in ${spanText(selected)}` : 'Changes'}</h2>
             <Check
@@ -154,6 +159,7 @@ export function ChangesView({ overview, query }: ViewProps) {
         <section
           class={isOpen ? 'card detail' : 'card'}
           aria-label={isOpen ? 'Selected change' : 'Actions'}
+          onKeyDown={closeOnEscape}
         >
           {!isOpen ? (
             <>
@@ -203,17 +209,21 @@ function NamespaceFilter({
 }) {
   const [known] = useState(new Set<string>());
   for (const name of seen) known.add(name);
+  const input = useRef<HTMLInputElement>(null);
+  // The field follows the URL, as with the browser's Back button, but keeps what is being typed.
+  useLayoutEffect(() => {
+    if (input.current) input.current.value = fromBytes(chosen ?? '') ?? '';
+  }, [chosen]);
   if (known.size === 0 && chosen === undefined) return null;
   return (
     <label class="check">
       Namespace
       <input
-        key={chosen}
+        ref={input}
         type="text"
         list="namespaces"
         size={14}
         placeholder="all"
-        defaultValue={chosen ?? ''}
         onChange={({ currentTarget }) =>
           navigate({ namespace: toBytes(currentTarget.value.trim()), before: undefined })
         }

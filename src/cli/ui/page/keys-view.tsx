@@ -1,5 +1,6 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { Point } from './api.js';
+import { closeOnEscape } from './focus.js';
 import { KeyDetail } from './key-detail.js';
 import { KeyTree } from './key-tree.js';
 import { Loaded, moveFocus, Notes } from './parts.js';
@@ -16,13 +17,15 @@ const FIELDS = ['q', 'regexp', 'past', 'at'];
  * selected key. With the parameter `at`, it shows the keys at an earlier revision or time.
  */
 export function KeysView({ overview, query }: ViewProps) {
-  const { at, q, key, open, since } = query;
+  const { q, key, open, since } = query;
+  // The present needs no times, and goes on.
+  const at = query.at?.trim().toLowerCase() === 'now' ? undefined : query.at;
   const point = useAnswer('point', at === undefined ? undefined : { at: withZone(at) }, {
     isPast: true,
   });
   const form = useRef<HTMLFormElement>(null);
   // Reset the form to the URL's parameters whenever they change, as with the browser's Back button.
-  useLayoutEffect(() => form.current?.reset(), [q, at, query.regexp, query.past]);
+  useLayoutEffect(() => form.current?.reset(), [q, query.at, query.regexp, query.past]);
   const submit = (event: SubmitEvent & { readonly currentTarget: HTMLFormElement }): void => {
     event.preventDefault();
     const typed = new FormData(event.currentTarget);
@@ -34,13 +37,21 @@ export function KeysView({ overview, query }: ViewProps) {
   };
   const keys = (rev: string | undefined) => (
     <div class="columns">
-      <section class="card listing" aria-label="Keys" onKeyDown={moveFocus}>
+      <section
+        class="card listing"
+        aria-label="Keys"
+        onKeyDown={(event) => {
+          moveFocus(event);
+          closeOnEscape(event);
+        }}
+      >
         {q === undefined ? (
           <KeyTree
             prefix={overview.prefix}
             tree={{
               rev,
               since,
+              separator: overview.separator,
               selected: key ?? open ?? '',
               compacted: overview.mayHaveOlder ? 0 : (overview.revisions?.compacted ?? 0),
             }}
@@ -49,7 +60,7 @@ export function KeysView({ overview, query }: ViewProps) {
           <Matches query={query} rev={rev} />
         )}
       </section>
-      <section class="card detail" aria-label="Selected key">
+      <section class="card detail" aria-label="Selected key" onKeyDown={closeOnEscape}>
         {key === undefined ? (
           <p class="empty">Select a key to see its value and its history.</p>
         ) : (
@@ -89,8 +100,8 @@ export function KeysView({ overview, query }: ViewProps) {
             <input
               type="text"
               name="at"
-              placeholder="now, revision or 10m"
-              defaultValue={fromBytes(at ?? '') ?? ''}
+              placeholder={overview.hasTimes ? 'now, revision or 10m' : 'now or a revision'}
+              defaultValue={fromBytes(query.at ?? '') ?? ''}
             />
           </label>
           <button type="submit">Show</button>

@@ -3,6 +3,7 @@ import { type FunctionComponent, render } from 'preact';
 import { useEffect, useReducer, useRef, useState } from 'preact/hooks';
 import type { Overview } from './api.js';
 import { ChangesView } from './changes-view.js';
+import { keepFocus } from './focus.js';
 import { HealthView } from './health-view.js';
 import { KeysView } from './keys-view.js';
 import { Loaded, Problem, useNow } from './parts.js';
@@ -152,6 +153,7 @@ function Warnings({ overview }: { readonly overview: Overview }) {
   );
 }
 
+keepFocus();
 render(
   <QueryClientProvider client={queryClient}>
     <Page />

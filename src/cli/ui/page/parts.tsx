@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useReducer, useRef, useState } from 'preact/hooks';
 import type { Failure, Overview, TakeBack } from './api.js';
+import { focusOpenRow } from './focus.js';
 import { linkWith } from './route.js';
 import { ageText, printable, shownKey } from './text.js';
 import type { Answer } from './use-answer.js';
@@ -166,13 +167,10 @@ export function moveFocus(event: KeyboardEvent & { readonly currentTarget: HTMLE
   next.focus();
 }
 
-/**
- * A link that closes the pane of the selected key or change, which covers the list in a narrow
- * window.
- */
+/** A link that closes the pane of the selected key or change. */
 export function CloseLink() {
   return (
-    <a class="close" href={linkWith({ key: undefined, rev: undefined })}>
+    <a href={linkWith({ key: undefined, rev: undefined })} onClick={focusOpenRow}>
       Close
     </a>
   );
