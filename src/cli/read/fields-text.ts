@@ -87,7 +87,8 @@ function shownField({ path, before, after }: Field, excerpts: Excerpts): Field {
   );
   // Without quotes and escapes, values that differ only in their spaces would look the same.
   const look = ([, text]: Excerpt): string => text.replace(/[^\S\n\t]/g, ' ').trim();
-  const shown = old && current && look(old) === look(current) ? quoteGo : shownLine;
+  const looksAlike = old && current && old[1] !== current[1] && look(old) === look(current);
+  const shown = looksAlike ? quoteGo : shownLine;
   const textOf = ([lead, text, rest]: Excerpt): string => lead + shown(text) + rest;
   return { path, before: old && textOf(old), after: current && textOf(current) };
 }

@@ -222,5 +222,7 @@ function valueDifferences(before: MarkedKeyValue, after: MarkedKeyValue): FieldD
   if (fields.length > 0) return [...fields, ...leases];
   const shown = (text: string | undefined, { value }: MarkedKeyValue) =>
     text ?? `<${value.length} bytes>`;
-  return [{ path: '', before: shown(texts[0], before), after: shown(texts[1], after) }, ...leases];
+  const [was, is] = [shown(texts[0], before), shown(texts[1], after)];
+  const told = was === is ? `<${after.value.length} bytes, changed>` : is;
+  return [{ path: '', before: was, after: told }, ...leases];
 }

@@ -30,6 +30,7 @@ describe('a change of a text', () => {
     ['a', 'a ', '"a" -> "a "'],
     ['a', 'a\n', '"a" -> "a\\n"'],
     ['a', 'a\u202e', 'a -> "a\\u202e"'],
+    ['\0a', '\0b', '<2 bytes> -> <2 bytes, changed>'],
     ['{"port":80}', '{"port":"80"}', 'port: 80 -> "\\"80\\""'],
   ])('from %j to %j is named in one line', (before, after, text) => {
     const change = { isDelete: false, previous: stored(before), keyValue: stored(after) };

@@ -76,6 +76,8 @@ describe.skipIf(!hasChromium || !hasRealEtcd)('keys, values and changes of a rea
     await page.locator('.diff .added mark').scrollIntoViewIfNeeded();
     expect((await page.locator('.diff').boundingBox())?.height).toBeLessThan(300);
     expect((await page.locator('.value').textContent()) === `${start} new`).toBe(true);
+    await page.locator('.value').selectText();
+    expect((await page.evaluate('String(getSelection())')) === `${start} new`).toBe(true);
     await page.locator('.diff .added').getByRole('button').click();
     await expect
       .poll(async () => (await page.locator('.diff .added').textContent()) === `+${start} new`)
@@ -89,7 +91,7 @@ describe.skipIf(!hasChromium || !hasRealEtcd)('keys, values and changes of a rea
     await page.locator('.value > :last-child').scrollIntoViewIfNeeded();
     await expect.poll(() => page.locator('.value > :last-child').innerText()).toMatch(/line 6000$/);
     await page.locator('.diff > button').click();
-    await textOf(page, '.diff > :last-child').toBe('+line 6000');
+    await textOf(page, '.diff > :last-child').toMatch(/\n\+line 6000$/);
   });
 
   it('shows an added final newline, as history does', async () => {

@@ -1,9 +1,10 @@
 import { useMemo, useState } from 'preact/hooks';
+import { LongText } from './long-text.js';
 import { countText } from './text.js';
 
 /** Kinds of lines, by their first character. A remark says that a final newline is missing. */
 const KINDS: Readonly<Record<string, string>> = { '+': 'added', '-': 'removed', '\\': 'remark' };
-/** More lines are drawn only on request, because a browser takes seconds for 100,000. */
+/** Further lines are shown on request and without colours, which are too slow for 100,000. */
 const FIRST_LINES = 2000;
 /** Of a text that is longer than `above`, only `kept` characters at each end are shown at first. */
 const FOLD = { above: 2000, kept: 100 };
@@ -42,7 +43,7 @@ function whole(text: string, at: number, step: 1 | -1): number {
 /** Shows the ends of a long text, with a button for its middle. */
 function Folded({ text }: { readonly text: string }) {
   const [isOpen, setOpen] = useState(false);
-  if (isOpen || text.length <= FOLD.above) return <>{text}</>;
+  if (isOpen || text.length <= FOLD.above) return <LongText text={text} />;
   const [start, end] = [whole(text, FOLD.kept, 1), whole(text, text.length - FOLD.kept, -1)];
   return (
     <>
@@ -85,9 +86,9 @@ function Marked({ text, other }: { readonly text: string; readonly other: string
   );
 }
 
-function rowsOf(lines: readonly string[], count: number) {
+function rowsOf(lines: readonly string[]) {
   const pairs = counterparts(lines);
-  return lines.slice(0, count).map((line, at) => {
+  return lines.slice(0, FIRST_LINES).map((line, at) => {
     if (line.startsWith('@@')) return at > 0 && <div class="hunk">⋯</div>;
     const other = pairs.get(at)?.slice(1);
     const text = line.slice(1);
@@ -105,15 +106,22 @@ function rowsOf(lines: readonly string[], count: number) {
 /** Shows a unified diff in `etcdkit ui`, with the changed words of replaced lines highlighted. */
 export function Diff({ lines }: { readonly lines: readonly string[] }) {
   const [showsAll, setShowsAll] = useState(false);
-  const count = showsAll ? lines.length : FIRST_LINES;
   // The page is drawn again at each poll.
-  const rows = useMemo(() => rowsOf(lines, count), [lines, count]);
+  const [rows, rest] = useMemo(
+    () => [rowsOf(lines), lines.slice(FIRST_LINES).join('\n')] as const,
+    [lines],
+  );
   return (
     <div class="code diff">
       {rows}
-      {lines.length > count && (
+      {showsAll && (
+        <div class="rest">
+          <LongText text={rest} />
+        </div>
+      )}
+      {!showsAll && rest !== '' && (
         <button type="button" class="fold" onClick={() => setShowsAll(true)}>
-          Show {countText(lines.length - count, 'more line')}
+          Show {countText(lines.length - FIRST_LINES, 'more line')}
         </button>
       )}
     </div>

@@ -1,13 +1,10 @@
-import { useMemo } from 'preact/hooks';
 import type { Overview } from './api.js';
 import { ChangeBody, ChangeSummary } from './change.js';
+import { LongText } from './long-text.js';
 import { CloseLink, Loaded, moveFocus, Notes } from './parts.js';
 import { linkWith } from './route.js';
 import { bytesText, countText, shownKey, spanText } from './text.js';
 import { useAnswer } from './use-answer.js';
-
-/** A block of a long value: up to 500 lines, which `page.css` assumes as its height. */
-const BLOCK = /(?:[^\n]*\n|[^\n]+){1,500}/g;
 
 interface KeyDetailProps {
   readonly name: string;
@@ -66,7 +63,10 @@ export function KeyDetail({ name: key, at, opened, routine, since, overview }: K
                   </a>
                 )}
               </p>
-              <Value text={value.text} />
+              {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must scroll it */}
+              <pre class="code value" tabIndex={0}>
+                <LongText text={value.text} />
+              </pre>
               <Notes notes={value.notes} />
             </>
           )
@@ -122,16 +122,5 @@ export function KeyDetail({ name: key, at, opened, routine, since, overview }: K
         )}
       </Loaded>
     </>
-  );
-}
-
-/** Shows all of a value. The browser lays out only those blocks of a long one that are in view. */
-function Value({ text }: { readonly text: string }) {
-  const blocks = useMemo(() => text.match(BLOCK) ?? [], [text]);
-  return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must scroll it
-    <pre class="code value" tabIndex={0}>
-      {blocks.length > 1 ? blocks.map((block, at) => <span key={at}>{block}</span>) : text}
-    </pre>
   );
 }
