@@ -26,7 +26,7 @@ export const FULL_RUN_ONLY: readonly string[] = [
   'test/tools/doctor/{platforms,settings,systemd}.slow.test.ts',
 
   // Views and help. `e2e/ui/page` stays.
-  'test/e2e/{ui/sources,ui/space-large,top,prompt}.test.ts',
+  'test/e2e/{ui/sources,ui/space-large,ui/values,top,prompt}.test.ts',
   'test/commands/wal-view/*',
   'test/{cli,interop}/completion*.test.ts',
   'test/cli/{program/guess/guesses,catalog/examples}.slow.test.ts',

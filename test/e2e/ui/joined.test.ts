@@ -27,8 +27,14 @@ async function withGap(...flags: string[]) {
 it('begins with the live history, and shows a gap as its net difference', async () => {
   const { etcd, ui } = await withGap();
   expect(await ui.ask('activity')).toMatchObject({ from: 9, to: 9, gaps: [] });
-  expect(await ui.ask('history', { key: '/a/gone' })).toMatchObject({ changes: [], since: 9 });
+  // Unasked, the backups are searched only for the deletion of a key that is gone.
+  for (const key of ['/a/x', '/a/never'])
+    expect(await ui.ask('history', { key })).toMatchObject({ changes: [], since: 9 });
   const gap = { from: 5, to: 8 };
+  expect(await ui.ask('history', { key: '/a/gone' })).toMatchObject({
+    changes: [{ action: 'deleted', gap }],
+    since: 5,
+  });
   const { gaps, columns } = await ui.ask('activity', { from: '1', axis: 'revision' });
   expect([gaps, columns[6]]).toEqual([[{ ...gap, columns: [5, 8] }], gap]);
   const { changes } = await ui.ask('changes', { from: '1' });
