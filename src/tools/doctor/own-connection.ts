@@ -3,7 +3,7 @@
  * that `doctor --settings FILE` can connect without further flags.
  */
 
-import { fileOf, isOn, urlsOf } from './settings.js';
+import { DEFAULT_LISTEN_URLS, fileOf, isOn, settingOf, urlsOf } from './settings.js';
 import type { SettingsFacts } from './start-facts.js';
 import { isWildcard, urlParts, urlText } from './urls.js';
 
@@ -63,8 +63,11 @@ function endpointOf(settings: SettingsFacts): string | undefined {
 
 /** Returns the URLs at which this machine passes connections on to a container's client ports. */
 export function publishedUrls(settings: SettingsFacts): readonly string[] {
-  const urls = urlsOf(settings, 'listen-client-urls');
-  return (urls.length > 0 ? urls : urlsOf(settings, 'advertise-client-urls')).flatMap((url) => {
+  const urls = ['listen-client-urls', 'advertise-client-urls']
+    .map((name) => urlsOf(settings, name))
+    .find(({ length }) => length > 0);
+  const isDefault = !settings.gaps?.length && !settingOf(settings, 'listen-client-urls');
+  return (urls ?? (isDefault ? [DEFAULT_LISTEN_URLS.client] : [])).flatMap((url) => {
     const { scheme, port = '' } = urlParts(url) ?? {};
     const address = settings.publishedPorts?.[port]?.replace('0.0.0.0', '127.0.0.1');
     return address === undefined ? [] : `${scheme}://${address}`;

@@ -15,6 +15,11 @@ export const LISTEN_SETTINGS = [
   'listen-metrics-urls',
 ] as const;
 
+export const DEFAULT_LISTEN_URLS = {
+  peer: 'http://localhost:2380',
+  client: 'http://localhost:2379',
+};
+
 /** Returns a setting by its name. If it is given twice, the last one counts, as in etcd. */
 export function settingOf(from: WithSettings | undefined, name: string): Setting | undefined {
   return from?.settings.findLast((setting) => setting.name === name);
@@ -31,6 +36,19 @@ export function isOn(from: WithSettings | undefined, name: string): boolean {
 /** Returns the items of a setting whose value is a list with commas, such as a list of URLs. */
 export function urlsOf(from: WithSettings | undefined, name: string): readonly string[] {
   return (textOf(from, name) ?? '').split(',').flatMap((url) => url.trim() || []);
+}
+
+/**
+ * Returns the URLs at which a member listens. Returns undefined if the setting has a variable whose
+ * value is known only when the member starts.
+ */
+export function listenedUrls(
+  settings: SettingsFacts,
+  side: 'peer' | 'client',
+): readonly string[] | undefined {
+  const setting = settingOf(settings, `listen-${side}-urls`);
+  if (setting === undefined) return settings.gaps?.length ? undefined : [DEFAULT_LISTEN_URLS[side]];
+  return setting.value === undefined ? undefined : urlsOf(settings, setting.name);
 }
 
 /** Returns the entries of `--initial-cluster`. A member with several URLs has several. */

@@ -132,6 +132,8 @@ export interface SettingsFacts {
   readonly volumes?: readonly Volume[] | undefined;
   /** Backup copies of the manifest in the same directory, which the kubelet reads too. */
   readonly copies?: readonly string[];
+  /** The path in the container of a mounted configuration file that nothing tells etcd to read. */
+  readonly unusedConfiguration?: string | undefined;
   /** The settings in force. */
   readonly settings: readonly Setting[];
   /** Variables and keys that etcd does not know, or that a configuration file overrules. */

@@ -29,6 +29,10 @@ export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || host === '::';
 }
 
+export function isLoopbackUrl(url: string): boolean {
+  return /^(127\.|localhost$|::1$)/.test(urlParts(url)?.host ?? '');
+}
+
 type Hosts = SettingsFacts['hosts'];
 
 /** Whether two URLs lead to the same port. Like etcd, it compares hosts by their addresses. */

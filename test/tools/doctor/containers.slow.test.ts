@@ -5,11 +5,17 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { stringify } from 'yaml';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import Doctor from '../../../src/commands/doctor.js';
+import { SETTING_KNOWLEDGE } from '../../../src/server/config/check-settings.js';
 import { startEtcd } from '../../../src/testing.js';
+import { examineSettings } from '../../../src/tools/doctor/collect/settings/examine-settings.js';
+import { readSettings } from '../../../src/tools/doctor/collect/settings/read-settings.js';
+import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
 import type { Verdict } from '../../../src/tools/doctor/verdict.js';
 import { PATIENT_COMMAND } from '../../support/patience.js';
 import { runCommand } from '../../support/run-command.js';
+import { cluster } from './facts.js';
 import { stoppedMember } from './stopped-member.js';
 
 const IMAGE = 'quay.io/coreos/etcd:v3.7.1';
@@ -94,10 +100,74 @@ describe('the output of `docker compose config` is asked for', () => {
 
 it('a line of an env_file that is not understood is named, and not quoted', async () => {
   const { compose, run, write } = await container();
-  await write('etcd.env', '# names\r\nA="x\r\ny"\r\n\r\nETCD_NAME: hunter2\r\n');
+  await write('etcd.env', '# names\r\nA="x\r\ny"\r\n\r\nETCD_NAME "hunter2"\r\n');
   const { stdout } = await run([await compose({ env_file: ['etcd.env'] })]);
   expect(stdout).toMatch(/line 5 of \S*etcd.env/);
   expect(stdout).not.toContain('hunter2');
+});
+
+it.each(['ETCD_HEARTBEAT_INTERVAL: 900', `ETCD_HEARTBEAT_INTERVAL=\${BEAT:-100}`])(
+  'a value of an env_file is checked: %s',
+  async (line) => {
+    const { compose, doctor, write } = await container();
+    await write('.env', 'BEAT=900');
+    await write('etcd.env', line);
+    const { first } = await doctor([await compose({ env_file: 'etcd.env' })]);
+    expect(first?.title).toContain('5 times');
+  },
+);
+
+describe('etcd on the loopback of its container', () => {
+  async function scene() {
+    const member = await container();
+    const ports = [`127.0.0.1:${new URL(member.client).port}:2379`];
+    const firstFor = async (service: object) =>
+      (await member.doctor([await member.compose({ command: undefined, ports, ...service })]))
+        .first;
+    return { ...member, firstFor };
+  }
+
+  it('is named with the file that was meant to prevent it, and the advice ends it', async () => {
+    const { write, firstFor } = await scene();
+    await write('member.yml', 'listen-client-urls: http://0.0.0.0:2379');
+    const first = await firstFor({ volumes: ['./member.yml:/conf/member.yml'] });
+    expect(first?.id).toBe('not-listening');
+    expect(first?.evidence.join()).toContain('/conf/member.yml is mounted');
+    const environment = first?.next.flatMap(
+      ({ text, optional }) => (!optional && /add (ETCD_\S+)$/.exec(text)?.[1]) || [],
+    );
+    expect(environment).toHaveLength(2);
+    expect((await firstFor({ environment }))?.id).toBe('no-answer');
+  });
+
+  it.each<[object, string]>([
+    [{ ports: [], command: 'etcd --advertise-client-urls=http://192.0.2.9:2379' }, 'not-listening'],
+    [
+      {
+        environment: { ETCD_INITIAL_CLUSTER: 'default=http://localhost:2380,b=http://localhost:2' },
+        ports: [],
+      },
+      'not-listening',
+    ],
+    [{ ports: [] }, 'no fault'],
+    [{ network_mode: 'host' }, 'no fault'],
+    [{ image: 'example.com/own/etcd' }, 'no fault'],
+    [{ image: 'bitnami/etcd' }, 'no fault'],
+    [{ environment: ['ETCD_LISTEN_CLIENT_URLS'] }, 'no fault'],
+  ])('with %j is %s', async (service, id) => {
+    const { compose, root } = await container();
+    await compose({ command: undefined, ports: ['2379:2379'], ...service });
+    // Without the command, which would ask whatever has these addresses.
+    const written = await readSettings(nodeFs, join(root, 'compose.yaml'), SETTING_KNOWLEDGE);
+    const options = {
+      fs: nodeFs,
+      knowledge: SETTING_KNOWLEDGE,
+      loggedVersion: undefined,
+      omissions: new Set<string>(),
+    };
+    const settings = await Promise.all(written.map((each) => examineSettings(each, options)));
+    expect(diagnose(cluster([], { settings }))[0]?.id ?? 'no fault').toBe(id);
+  });
 });
 
 it.each<[object, string]>([

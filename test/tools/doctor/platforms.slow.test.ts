@@ -69,6 +69,7 @@ describe('the data directory', () => {
           '[Service]\nExecStart=\nExecStart=etcd FLAGS \\\n# moved\n --data-dir ROOT/m',
       },
     ],
+    ['a shell', unit('ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) etcd FLAGS --data-dir=ROOT/m"')],
     [
       'systemctl cat',
       {
@@ -159,7 +160,8 @@ it.each([
 
 it.each([
   ['nice -n 5 etcd FLAGS', true],
-  ['sh -c "etcd FLAGS"', false],
+  ['sh -c "etcd FLAGS"', true],
+  ['sh -c "prepare; etcd FLAGS"', false],
   ['etcd FLAGS --name=%m', false],
   ['etcd FLAGS --enable-v2', false],
 ])('the settings of ExecStart=%s are listed as checked: %s', async (command, isChecked) => {
@@ -287,7 +289,7 @@ it('a file that is not understood does not stop the examination, but leaves it i
 
 it('a container with a healthy log is healthy, unless a published port is closed', async () => {
   const { write, client, peer } = await scene();
-  const command = `etcd --name=m3 --listen-client-urls=${client} --advertise-client-urls=${client}`;
+  const command = `etcd --name=m3 --listen-client-urls=${client.replace('127.0.0.1', '0.0.0.0')} --advertise-client-urls=${client}`;
   const verdicts = async (ports: readonly string[]) => {
     const file = await write('compose.yaml', stringify({ services: { db: { command, ports } } }));
     const argv = [`--settings=${file}`, '--log=-', '-w=json'];

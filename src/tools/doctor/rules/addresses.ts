@@ -9,7 +9,7 @@ import { clusterCommand, fileCommand } from '../advice.js';
 import type { Facts, PortFacts } from '../facts.js';
 import { knownMembers } from '../member-settings.js';
 import { serverName } from '../member-state.js';
-import { initialCluster, settingOf, settingText, urlsOf } from '../settings.js';
+import { initialCluster, listenedUrls, settingOf, settingText, urlsOf } from '../settings.js';
 import { setSteps, startStep } from '../settings-advice.js';
 import type { SettingsFacts } from '../start-facts.js';
 import {
@@ -21,10 +21,8 @@ import {
   serversWithoutLink,
   subjectsOf,
 } from '../subjects.js';
-import { isSameUrl, receives, urlParts, urlText } from '../urls.js';
+import { isLoopbackUrl, isSameUrl, receives, urlParts, urlText } from '../urls.js';
 import type { Step, Verdict } from '../verdict.js';
-
-const DEFAULT_LISTEN_URLS = { peer: 'http://localhost:2380', client: 'http://localhost:2379' };
 
 /**
  * Whether a member of a cluster of several runs, but is not known to have a leader, or lacks a
@@ -109,19 +107,6 @@ function otherScheme(subject: Subject, { url, isTls }: PortFacts, facts: Facts):
     evidence: [...(listened ? [settingText(listened)] : []), ...linkTexts(facts, subject)],
     next: mayUpdate ? updateSteps(subject, [withScheme(url, 'https')], facts) : changeBack,
   };
-}
-
-/**
- * Returns the URLs at which a member listens. Returns undefined if the setting has a variable whose
- * value is known only when the member starts.
- */
-function listenedUrls(
-  settings: SettingsFacts,
-  side: 'peer' | 'client',
-): readonly string[] | undefined {
-  const setting = settingOf(settings, `listen-${side}-urls`);
-  if (setting === undefined) return settings.gaps?.length ? undefined : [DEFAULT_LISTEN_URLS[side]];
-  return setting.value === undefined ? undefined : urlsOf(settings, setting.name);
 }
 
 /** Returns the URL at which a member must listen to get the connections to `url`. */
@@ -210,9 +195,7 @@ function notListening(
     return undefined;
   // Behind NAT, a member rightly listens at another address than it advertises. If no other member
   // runs, no failed connection shows that the difference is a fault, so it is not reported.
-  const listensAtLoopback = listened.every((own) =>
-    /^(127\.|localhost$|::1$)/.test(urlParts(own)?.host ?? ''),
-  );
+  const listensAtLoopback = listened.every(isLoopbackUrl);
   const mayBeBehindNat =
     !listensAtLoopback && settings.hosts[urlParts(url)?.host ?? '']?.isLocal !== true;
   const runsAlone = subjectsOf(facts).every(

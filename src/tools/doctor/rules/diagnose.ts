@@ -17,6 +17,7 @@ import { runawayWatcher } from './clients.js';
 import { clocks } from './clocks.js';
 import { copiedDirectory, otherClusters, restoredAlone } from './clusters.js';
 import { connection, overloadedServers } from './connection.js';
+import { containerOnLoopback } from './container-loopback.js';
 import { damagedDirectories, fullDirectories, removedMembers } from './directories.js';
 import { frequentElections } from './elections.js';
 import { emptiedCluster } from './emptied-cluster.js';
@@ -25,6 +26,7 @@ import { emptyDirectories, failedJoin } from './joining.js';
 import { differentKeys } from './keys.js';
 import { leakedLeases } from './leaked-leases.js';
 import { leakedWatchers } from './leaked-watchers.js';
+import { leftForce } from './left-force.js';
 import { incompleteLogs } from './log/incomplete.js';
 import { loggedTrouble, withLogLine } from './logged-trouble.js';
 import { measuredOutages } from './measured-outages.js';
@@ -42,7 +44,7 @@ import { fragmentation, fullDatabase, largeHistory, nearlyFull } from './space.j
 import { splitDirectories } from './split-directories.js';
 import { laggingStandby, lateWrites, savedCopies } from './standby.js';
 import { unusableFiles, unusablePorts } from './start-resources.js';
-import { leftForce, misreadSettings, refusedSettings, wrongSelf } from './start-settings.js';
+import { misreadSettings, refusedSettings, wrongSelf } from './start-settings.js';
 import { unusedDirectories, unusedLog } from './unused-directories.js';
 import { v2Keys, versionStep, versions } from './versions.js';
 
@@ -77,6 +79,7 @@ const CLUSTER_CAUSES: readonly Rule[] = [
     wrongPeerAddress,
     refusedCertificates,
     wrongClientAddress,
+    containerOnLoopback,
   ].map(forEachSubject),
 ];
 

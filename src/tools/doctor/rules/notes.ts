@@ -8,10 +8,12 @@ import type { Facts } from '../facts.js';
 import { directoryNotes } from '../report.js';
 import { placeText } from '../settings.js';
 import { type Subject, subjectsOf } from '../subjects.js';
+import { unusedConfigurationTexts } from './container-loopback.js';
 import { electionNotes } from './elections.js';
 import { growthNotes } from './growth.js';
 import { hotKeyNotes } from './hot-keys.js';
 import { watcherNotes } from './leaked-watchers.js';
+import { forceNotes } from './left-force.js';
 import { logNotes } from './log/log-notes.js';
 import { fullDatabase, largeHistory } from './space.js';
 import { fileProblem, isUnusable } from './start-resources.js';
@@ -25,7 +27,11 @@ export function notesOf(facts: Facts): readonly string[] {
   return [
     ...directoryNotes(facts),
     ...v2Notes(facts),
-    ...subjectsOf(facts).flatMap((each) => [...settingNotes(each), ...runningNotes(each, facts)]),
+    ...subjectsOf(facts).flatMap((each) => [
+      ...settingNotes(each),
+      ...forceNotes(each, facts),
+      ...runningNotes(each, facts),
+    ]),
     ...logNotes(facts),
     ...electionNotes(facts),
     ...growthNotes(facts),
@@ -57,6 +63,7 @@ function settingNotes({ name, settings, condition }: Subject): readonly string[]
     ...(places.length === 0
       ? []
       : [`${settings.program} ignores ${places.join(', ')}${more}: ${reason}`]),
+    ...unusedConfigurationTexts(settings),
     ...(settings.copies ?? []).map(
       (copy) =>
         `the kubelet also reads ${copy}, and may run that in place of ${settings.file}; move it out of that directory`,

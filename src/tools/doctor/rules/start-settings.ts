@@ -1,20 +1,11 @@
 /**
  * The doctor's rules for mistakes in a member's settings: flags that its release lacks, invalid
- * values, an `--initial-cluster` that contradicts its own name or URL, and a forgotten
- * `--force-new-cluster`. Where the right value can be worked out, the advice names it.
+ * values, and an `--initial-cluster` that contradicts its own name or URL. Where the right value can
+ * be worked out, the advice names it.
  */
 
 import { listText } from '../../../base/list-text.js';
-import { knownMembers } from '../member-settings.js';
-import {
-  initialCluster,
-  isOn,
-  placeText,
-  settingOf,
-  settingText,
-  textOf,
-  urlsOf,
-} from '../settings.js';
+import { initialCluster, placeText, settingOf, settingText, textOf, urlsOf } from '../settings.js';
 import { editPlace, removeStep, setSteps, startStep } from '../settings-advice.js';
 import type { Refusal, Setting, SettingsFacts } from '../start-facts.js';
 import { othersText, type Subject, type SubjectRule } from '../subjects.js';
@@ -341,25 +332,3 @@ function ownEntrySteps(subject: Subject, settings: SettingsFacts, list: string):
 function includesUrl({ hosts }: SettingsFacts, urls: readonly string[], url: string): boolean {
   return urls.some((each) => isSameUrl(each, url, hosts));
 }
-
-/**
- * Reports a `--force-new-cluster` that was left in the settings after a recovery. Other members
- * have joined since, and the next start of this member would drop them again.
- */
-export const leftForce: SubjectRule = (subject, facts) => {
-  const { name, settings, member } = subject;
-  const setting = settingOf(settings, 'force-new-cluster');
-  if (!setting || !isOn(settings, setting.name) || facts.clusterId === undefined) return [];
-  const others = knownMembers(facts).filter(
-    (each) => each !== member && each.clientUrls.length > 0,
-  );
-  if (others.length === 0 || subject.condition !== 'serving') return [];
-  return [
-    {
-      id: 'settings-invalid',
-      title: `The next time it starts, ${name} will leave the cluster and form one of its own`,
-      evidence: [settingText(setting)],
-      next: [removeStep(subject, setting)],
-    },
-  ];
-};

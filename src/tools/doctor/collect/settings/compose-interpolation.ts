@@ -8,6 +8,11 @@ const REFERENCE = /\$\$|\$([A-Za-z_]\w*)|\$\{([^}]+)\}/g;
 /** `NAME`, or `NAME:-default` and its like, without a further reference inside. */
 const EXPRESSION = /^(\w+)(?:(:?)([-+?])([^${]*))?$/;
 
+export interface ComposeVariable extends Variable {
+  /** As in {@link Interpolation}, for the references that its value had. */
+  readonly assumedUnset?: readonly string[];
+}
+
 interface Interpolation {
   readonly text: string;
   /** The variables whose references are still in the text. */
@@ -16,23 +21,25 @@ interface Interpolation {
   readonly assumedUnset: readonly string[];
 }
 
-export function interpolate(written: string, variables: readonly Variable[]): Interpolation {
+export function interpolate(written: string, variables: readonly ComposeVariable[]): Interpolation {
   const unknown: string[] = [];
-  const assumedUnset: string[] = [];
+  const assumedUnset = new Set<string>();
   const text = replaceVariables(written, REFERENCE, (expression) => {
     if (expression === '') return '$';
     const [, name, colon, operator, argument] = EXPRESSION.exec(expression) ?? [];
-    const value = variables.findLast((each) => each.name === name)?.value;
+    const variable = variables.findLast((each) => each.name === name);
+    const value = variable?.value;
     const hasFallback = operator === '-' || operator === '+';
     if (name === undefined || value?.includes('$') || (value === undefined && !hasFallback)) {
       // The rest of the expression may be a secret.
       unknown.push(expression.replace(/\W.*/s, ''));
       return undefined;
     }
-    if (value === undefined) assumedUnset.push(name);
+    for (const each of value === undefined ? [name] : (variable?.assumedUnset ?? []))
+      assumedUnset.add(each);
     const isSet = colon ? Boolean(value) : value !== undefined;
     if (operator === '+') return isSet ? argument : '';
     return operator === '-' && !isSet ? argument : value;
   });
-  return { text, unknown, assumedUnset };
+  return { text, unknown, assumedUnset: [...assumedUnset] };
 }

@@ -11,11 +11,12 @@ import { ToolError } from '../../../../base/tool-error.js';
 import { listAt, objectAt, textAt, valueAt } from '../../../decoding/object-fields.js';
 import type { Variable, Word } from '../../../pods/written.js';
 import type { Platform, Volume } from '../../start-facts.js';
-import { interpolate } from './compose-interpolation.js';
+import { type ComposeVariable, interpolate } from './compose-interpolation.js';
+import { composeVariables, skippedLines } from './compose-variables.js';
 import { launchOfContainer, variableOf, volumeOf } from './container.js';
 import { commandsIn, type Launch, readText } from './launch.js';
 import { documentsIn, type Located, within } from './located-yaml.js';
-import { shellVariables, skippedLines } from './variable-files.js';
+import { SHELL } from './wrappers.js';
 
 const MAX_NAMED_LINES = 10;
 /** Compose looks for an override file only beside a file with one of its default names. */
@@ -46,7 +47,7 @@ export async function launchesOfCompose(
   const override = await overrideOf(fs, file);
   const documents = [document, ...override.documents];
   const dotEnv = join(dirname(file), '.env');
-  const outer = shellVariables(dotEnv, (await readText(fs, dotEnv)) ?? '');
+  const outer = composeVariables(dotEnv, (await readText(fs, dotEnv)) ?? '');
   const merging = unreadMerging(file, text, override.text, outer);
   if (merging !== undefined) {
     throw new ToolError('invalid-input', `${file} was not checked, because of ${merging}`, {
@@ -117,7 +118,7 @@ function shortSyntax(field: string, item: PlainValue): string {
 class Service {
   readonly #layers: readonly Located[];
   /** The variables of `.env`. */
-  readonly #outer: readonly Variable[];
+  readonly #outer: readonly ComposeVariable[];
   readonly #directory: string;
   readonly #gaps: Set<string>;
   /** Whether Compose knows a single value that we do not. Unlike a gap, that affects no other. */
@@ -125,7 +126,7 @@ class Service {
 
   constructor(
     layers: readonly Located[],
-    outer: readonly Variable[],
+    outer: readonly ComposeVariable[],
     directory: string,
     gaps: readonly string[],
   ) {
@@ -203,12 +204,25 @@ class Service {
   async #variables(fs: Fs): Promise<Variable[]> {
     const files = this.#layers.flatMap(({ value }) => listAt(value, 'env_file'));
     if (files.some((file) => textAt(file, 'format'))) this.#gaps.add('the "format" of "env_file"');
-    const fromFiles: Variable[][] = [];
+    const assigned = this.#layers
+      .flatMap((layer) => [
+        ...this.#items('environment', [layer]),
+        ...Object.entries(objectAt(layer.value, 'environment')).map(([name, value]) => ({
+          text: NULL.test(String(value))
+            ? name
+            : `${name}=${this.#interpolated('environment', String(value))}`,
+          ...layer.placeOf('environment', name),
+        })),
+      ])
+      .map((word) => variableOf(word, this.#outer));
+    const outer = [...assigned, ...this.#outer];
+    let fromFiles: ComposeVariable[] = [];
     for (const item of this.#items('env_file')) {
       const path = resolve(this.#directory, item.text);
       const text = await readText(fs, path);
       if (text === undefined) this.#gaps.add(`the variables in ${path}`);
-      else fromFiles.push(shellVariables(path, text));
+      else
+        fromFiles = fromFiles.concat(composeVariables(path, text, { outer, earlier: fromFiles }));
       // The lines are not quoted, because they may have a secret.
       const skipped = skippedLines(text ?? '');
       const numbers = skipped.slice(0, MAX_NAMED_LINES).join(', ');
@@ -218,34 +232,38 @@ class Service {
           `${nounFor(skipped.length, 'line')} ${numbers}${more} of ${path}, not written as NAME=value`,
         );
     }
-    const assignments = this.#layers.flatMap((layer) => [
-      ...this.#items('environment', [layer]),
-      ...Object.entries(objectAt(layer.value, 'environment')).map(([name, value]) => ({
-        text: NULL.test(String(value))
-          ? name
-          : `${name}=${this.#interpolated('environment', String(value))}`,
-        ...layer.placeOf('environment', name),
-      })),
-    ]);
-    const variables = [
-      ...fromFiles.flat(),
-      ...assignments.map((word) => variableOf(word, this.#outer)),
-    ];
-    const hasReference = fromFiles.flat().some(({ value }) => value?.includes('$'));
+    const hasReference = fromFiles.some(({ value }) => value?.includes('$') ?? true);
     // Only a list counts: Compose's own output has a map, with null for a variable that is not set.
     const isFromShell = this.#items('environment').some(
       (word) => variableOf(word, this.#outer).value === undefined,
     );
     if (hasReference || isFromShell) this.#hasUnknownValue = true;
-    return variables;
+    return [...fromFiles, ...assigned].map(
+      ({ assumedUnset = [], ...variable }: ComposeVariable) => {
+        this.#addGaps(assumedUnset);
+        return variable;
+      },
+    );
   }
 
   #interpolated(field: string, written: string): string {
     const { text, unknown, assumedUnset } = interpolate(written, this.#outer);
     if (unknown.length > 0) this.#hasUnknownValue = true;
-    const doubtful = SEPARATE_VALUES.includes(field) ? assumedUnset : [...assumedUnset, ...unknown];
-    for (const name of doubtful)
-      this.#gaps.add(`the value of $${name} in the shell that ran Compose`);
+    // A shell in the container would seem to replace the reference, which Compose has done before.
+    const isSeparate = SEPARATE_VALUES.includes(field) && !(field === 'command' && this.#hasShell);
+    this.#addGaps(isSeparate ? assumedUnset : [...assumedUnset, ...unknown]);
     return text;
+  }
+
+  get #hasShell(): boolean {
+    return this.#layers
+      .flatMap(({ value }) => ['entrypoint', 'command'].map((field) => valueAt(value, field)))
+      .flatMap((line) => String(line).split(/[\s,]/))
+      .some((word) => SHELL.test(word));
+  }
+
+  #addGaps(variables: readonly string[]): void {
+    for (const name of variables)
+      this.#gaps.add(`the value of $${name} in the shell that ran Compose`);
   }
 }

@@ -27,16 +27,15 @@ const PORT_MAPPING = /^(?:\[?([\da-f.:]*)\]?:)?(\d+)(?:-(\d+))?:(\d+)(?:-(\d+))?
 const MAX_RANGE_PORTS = 1000;
 
 /** Returns undefined if the container runs another program. */
-export function launchOfContainer(container: Container): Launch | undefined {
+export async function launchOfContainer(container: Container): Promise<Launch | undefined> {
   const { image, entrypoint, command, variables, volumes, platform } = container;
-  const server = serverOfContainer(image.text, entrypoint, command, variables);
+  const server = await serverOfContainer(image.text, entrypoint, command, variables);
   if (server === undefined) return undefined;
   const hasOwnNetwork = container.network !== 'host';
   return {
     ...server,
     form: 'container',
     platform,
-    variables,
     volumes,
     image: { name: image.text, file: image.file, line: image.line },
     containerUser: container.user,

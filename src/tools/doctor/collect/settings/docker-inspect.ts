@@ -9,10 +9,11 @@ import type { Launch } from './launch.js';
 import { type Located, within } from './located-yaml.js';
 
 /** Returns a launch for each container that runs etcd. */
-export function launchesOfInspection(document: Located): Launch[] {
+export async function launchesOfInspection(document: Located): Promise<Launch[]> {
   const { value, placeOf } = document;
   if (isPlainList(value)) {
-    return value.flatMap((item, at) => launchesOfInspection(within(document, [at], item)));
+    const items = value.map((item, at) => launchesOfInspection(within(document, [at], item)));
+    return (await Promise.all(items)).flat();
   }
   if (valueAt(value, 'Config') === undefined) return [];
   const words = (...path: string[]): Word[] =>
@@ -24,7 +25,7 @@ export function launchesOfInspection(document: Located): Launch[] {
     ...objectAt(value, 'HostConfig', 'PortBindings'),
     ...objectAt(value, 'NetworkSettings', 'Ports'),
   };
-  const launch = launchOfContainer({
+  const launch = await launchOfContainer({
     platform: platformOfContainer(value),
     image: { text: textAt(value, 'Config', 'Image') ?? '', ...placeOf('Config', 'Image') },
     entrypoint: program ? [{ text: program, ...placeOf('Path') }] : words('Config', 'Entrypoint'),

@@ -30,7 +30,7 @@ export async function launchOfDockerRun(
   for (const { text: path } of all('--env-file')) {
     const text = path.startsWith('/') ? await readText(fs, path) : undefined;
     if (text === undefined) gaps.push(`the variables in ${path}`);
-    else fromFiles.push(dockerVariables(path, text));
+    else fromFiles.push(dockerVariables(path, text, outer));
   }
   const volumes = [...all('-v', '--volume', '--tmpfs'), ...all('--mount').map(shortMount)];
   return launchOfContainer({

@@ -33,7 +33,8 @@ import {
 import type { NamedFile, SettingsFacts } from '../../start-facts.js';
 import { urlParts } from '../../urls.js';
 import { containerAccess } from './container-access.js';
-import { type Launch, readSmallFile } from './launch.js';
+import { type Launch, MAX_FILE_BYTES, readSmallFile, readText } from './launch.js';
+import { CONFIGURATION_KEY } from './launches.js';
 import {
   checkSettings,
   isOnOtherNode,
@@ -107,6 +108,7 @@ export async function examineSettings(
     ...{ platform, gaps, misreadings, publishedPorts },
     unchecked: [...(checked.unchecked ?? []), ...access.unchecked],
     closedPaths: access.closedPaths,
+    unusedConfiguration: await unusedConfigurationOf(fs, written),
     isOfThisMachine: isHere && !launch.hasOwnNetwork,
     copies: platform?.kind === 'static-pod' ? await copiesOf(fs, file) : [],
     hosts,
@@ -131,6 +133,27 @@ async function programOf(
     if (isErrno(error, 'EACCES', 'EPERM', 'ENOTDIR')) return launch.program;
     throw error;
   }
+}
+
+/** etcd has no default path for its configuration file, so to mount one is not enough. */
+async function unusedConfigurationOf(
+  fs: Fs,
+  { launch, configuration }: WrittenSettings,
+): Promise<string | undefined> {
+  if (configuration !== undefined || !isUnderstoodWhole(launch) || isOnOtherNode(launch))
+    return undefined;
+  for (const { hostPath, mountPath } of launch.volumes ?? []) {
+    if (hostPath === undefined || !/\.(ya?ml|json|conf)$/.test(mountPath)) continue;
+    try {
+      const { size = 0, isDirectory } = (await fs.stat(hostPath)) ?? {};
+      if (size === 0 || size > MAX_FILE_BYTES || isDirectory) continue;
+      if (CONFIGURATION_KEY.test((await readText(fs, hostPath)) ?? '')) return mountPath;
+    } catch (error) {
+      // The member does not use this file, so the examination lacks nothing without it.
+      if (!isErrno(error, 'EACCES', 'EPERM', 'ENOTDIR')) throw error;
+    }
+  }
+  return undefined;
 }
 
 function isAbsent(fault: NamedFile['fault']): boolean {

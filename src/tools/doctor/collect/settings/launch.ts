@@ -52,13 +52,15 @@ export interface Launch
   readonly request?: string | undefined;
   /** Whether its directories are given to that user before each start. */
   readonly preparesDirectories?: boolean;
+  /** Whether a shell has replaced the references to variables, so that none reaches etcd. */
+  readonly hasShell?: boolean;
   readonly hasOwnNetwork?: boolean;
   /** The node on which a pod runs. */
   readonly node?: string | undefined;
   readonly workingDirectory?: string | undefined;
 }
 
-const MAX_FILE_BYTES = 1024 * 1024;
+export const MAX_FILE_BYTES = 1024 * 1024;
 const FILE_TYPE = 0o170000;
 const REGULAR_FILE = 0o100000;
 

@@ -16,7 +16,7 @@ import { shellVariables } from './variable-files.js';
 const MAX_MEMBERS = 32;
 const CONTAINER_KEY = /^(?![ \t]*#).*\b(containers|services|Config)["']?[ \t]*:/m;
 /** Recognizes etcd's configuration file, in YAML or JSON, by keys of which it has at least one. */
-const CONFIGURATION_KEY =
+export const CONFIGURATION_KEY =
   /^[ \t{]*["']?(data-dir|listen-(client|peer)-urls|initial-cluster|advertise-client-urls)["']?\s*:|"data-dir"\s*:/im;
 /** The configuration of k3s and RKE2 also has a `data-dir`, which is not etcd's. */
 const RANCHER_KEY =
@@ -52,8 +52,8 @@ async function launchesOfContainers(fs: Fs, file: string, text: string): Promise
   let launches: Launch[] = [];
   for (const document of documentsIn(file, text)) {
     launches = launches.concat(
-      launchesOfPods(document),
-      launchesOfInspection(document),
+      await launchesOfPods(document),
+      await launchesOfInspection(document),
       await launchesOfCompose(fs, document, text),
     );
     if (launches.length > MAX_MEMBERS) {

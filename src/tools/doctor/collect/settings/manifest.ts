@@ -12,37 +12,42 @@ import { type Located, within } from './located-yaml.js';
 import { serverOfContainer } from './server-command.js';
 
 /** Returns a launch for each pod in a document that runs etcd. */
-export function launchesOfPods(document: Located): Launch[] {
+export async function launchesOfPods(document: Located): Promise<Launch[]> {
   const items = listAt(document.value, 'items');
   if (items.length > 0) {
-    return items.flatMap((item, at) => launchesOfPods(within(document, ['items', at], item)));
+    const pods = items.map((item, at) => launchesOfPods(within(document, ['items', at], item)));
+    return (await Promise.all(pods)).flat();
   }
   const template = valueAt(document.value, 'spec', 'template');
   const pod = template === undefined ? document : within(document, ['spec', 'template'], template);
-  const launches = containersOf(pod.value).flatMap(
-    (container) => launchOf(pod, container, platformOfPod(document.value, container)) ?? [],
+  const containers = containersOf(pod.value).map((container) =>
+    launchOf(pod, container, platformOfPod(document.value, container)),
   );
+  const launches = (await Promise.all(containers)).filter((each) => each !== undefined);
   // Sidecars often have the member's image and variables, but none of its flags.
   return launches.sort((a, b) => b.words.length - a.words.length).slice(0, 1);
 }
 
-function launchOf(pod: Located, container: PodContainer, platform: Platform): Launch | undefined {
+async function launchOf(
+  pod: Located,
+  container: PodContainer,
+  platform: Platform,
+): Promise<Launch | undefined> {
   const { image, command, args, mounts, user, groups } = container;
   const word = ({ text, path }: PodText) => ({ text, ...pod.placeOf(...path) });
   const variables = container.variables.map(({ path, ...variable }) => {
     return { ...variable, ...pod.placeOf(...path) };
   });
-  const server = serverOfContainer(image.text, command.map(word), args.map(word), variables);
+  const server = await serverOfContainer(image.text, command.map(word), args.map(word), variables);
   if (server === undefined) return undefined;
   const isStatic = platform.kind === 'static-pod';
   return {
     ...server,
     form: 'manifest',
     platform,
-    variables,
     gaps: server.gaps.concat(container.hasEnvFrom ? 'the variables that envFrom adds' : []),
     misreadings:
-      server.gaps.length > 0
+      server.gaps.length > 0 || server.hasShell
         ? []
         : unexpandedVariables(server.words, variables, 'the kubelet', (name) => `$(${name})`),
     image: { name: image.text, ...pod.placeOf(...image.path) },

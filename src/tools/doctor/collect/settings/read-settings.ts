@@ -127,7 +127,7 @@ async function settingsOf(
     launch.gaps.length === 0 && launch.form !== 'container' && launch.node === undefined;
   const configuration =
     path && (content || isCertain) ? configurationOf(path, content, knowledge) : undefined;
-  const home = homeOf({ file, flags, variables, configuration });
+  const home = homeOf({ file, launch, flags, variables, configuration });
   const written = { file, home, launch, flags, strayWords, variables, configuration };
   if (!named || configuration !== undefined) return written;
   const gaps = [...launch.gaps, `its configuration file, ${named}`];
@@ -146,14 +146,17 @@ export function isOnOtherNode({ node }: Launch): boolean {
 /** Chooses where advice adds a new setting: where most of the member's settings already are. */
 function homeOf({
   file,
+  launch,
   flags,
   variables,
   configuration,
-}: Pick<WrittenSettings, 'file' | 'flags' | 'variables' | 'configuration'>): SettingsFacts['home'] {
+}: Omit<WrittenSettings, 'home' | 'strayWords'>): SettingsFacts['home'] {
   if (configuration !== undefined) return { file: configuration.file, syntax: 'key' };
   const lastVariable = variables.at(-1);
   if (lastVariable !== undefined && variables.length > flags.length)
     return { file: lastVariable.file, syntax: 'variable' };
+  // A container's first flag would replace the command of its image.
+  if (launch.form === 'container' && flags.length === 0) return { file, syntax: 'variable' };
   return { file: flags.at(-1)?.file ?? file, syntax: 'flag' };
 }
 
@@ -254,8 +257,9 @@ export function checkSettings(
     };
   };
   const unknown = flags.filter((flag) => !isKnown(flag));
-  // What a container takes from an unknown shell may be empty, which etcd takes for no variable.
-  const isSet = (variable: Setting) => launch.form !== 'container' || !isUnresolved(variable);
+  // What comes from a shell and is not known may be empty, which etcd takes for no variable.
+  const mayBeEmpty = launch.form === 'container' || launch.hasShell;
+  const isSet = (variable: Setting) => !mayBeEmpty || !isUnresolved(variable);
   const shadowed = variables
     .filter(isSet)
     .filter(({ name }) => flags.some((flag) => flag.name === name));

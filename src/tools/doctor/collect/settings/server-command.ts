@@ -1,34 +1,36 @@
 /**
- * Finds etcd's arguments in the command of a unit or a container. A script can change any setting,
- * and the doctor runs none, so settings that pass through one have a gap.
+ * Finds etcd's arguments in the command of a unit or a container. A wrapper that `wrappers.ts` could
+ * not follow can change any setting, so settings that pass through one have a gap.
  */
 
 import type { Variable, Word } from '../../../pods/written.js';
 import { commandsIn, expanded, type Launch } from './launch.js';
+import { NO_SCRIPTS, SHELL, scriptIn, type Unwrapped, unwrapped } from './wrappers.js';
 
 interface ServerCommand extends Pick<Launch, 'program' | 'words'> {
   readonly gaps: readonly string[];
 }
 
-const SHELL = /(^|\/)(ba|da|a|z|k)?sh$/;
-/** These run the rest of their command line unchanged, with the same files and variables. */
-const PLAIN_WRAPPER = /(^|\/)(nice|ionice|chrt|taskset|numactl|nohup|tini|dumb-init|node)$/;
 const ETCD_IMAGE = /(^|[/-])(etcd|etcdkit)(-(amd64|arm|arm64|ppc64le|s390x|fips))?([:@]|$)/;
 
 export function wrapperGap(wrapper: string): string {
   return `what ${wrapper} does before it starts etcd`;
 }
 
+/** Returns undefined unless the command is etcd itself. */
+export function directServer({ words }: Unwrapped): ServerCommand | undefined {
+  const named = serverIn(words);
+  return named?.at === 0 ? { ...named.server, gaps: [] } : undefined;
+}
+
 /** Returns undefined if nothing suggests that the command starts etcd. */
-export function serverOfCommand(
+export function wrappedServer(
   words: readonly Word[],
   variables: readonly Variable[],
 ): ServerCommand | undefined {
   const program = words[0]?.text ?? '';
   const shellAt = words.findIndex(({ text }) => SHELL.test(text));
   const named = serverIn(words);
-  const isDirect = named?.at === 0 || (shellAt < 0 && PLAIN_WRAPPER.test(program));
-  if (named !== undefined && isDirect) return { ...named.server, gaps: [] };
   const server = shellAt < 0 ? named?.server : serverInScript(words.slice(shellAt), variables);
   const gaps = [wrapperGap(shellAt < 0 ? program : 'its shell script')];
   if (server !== undefined) return { ...server, gaps };
@@ -38,22 +40,28 @@ export function serverOfCommand(
 }
 
 /** @param entrypoint empty if that of the image is used */
-export function serverOfContainer(
+export async function serverOfContainer(
   image: string,
   entrypoint: readonly Word[],
   args: readonly Word[],
   variables: readonly Variable[],
-): ServerCommand | undefined {
+): Promise<(ServerCommand & Pick<Launch, 'variables' | 'hasShell'>) | undefined> {
   const first = args[0]?.text ?? '-';
   const usesImageCommand = entrypoint.length === 0 && (first.startsWith('-') || first === 'serve');
+  const words = [...entrypoint, ...args];
+  const inner = await unwrapped({ words, variables }, NO_SCRIPTS);
+  // The paths of a container are resolved without a working directory.
+  const direct = inner.directory === undefined ? directServer(inner) : undefined;
   const server = usesImageCommand
     ? serverOfImage(image, args.slice(first === 'serve' ? 1 : 0), variables)
-    : serverOfCommand([...entrypoint, ...args], variables);
+    : (direct ?? wrappedServer(words, variables));
   if (server === undefined) return undefined;
   const hasScript = entrypoint.length === 0 && /bitnami/.test(image);
   return {
     program: /etcdkit/.test(image) ? 'etcdkit' : server.program,
     words: server.words,
+    variables: direct ? inner.variables : variables,
+    hasShell: inner.hasShell,
     gaps: hasScript ? [wrapperGap("the script in Bitnami's image")] : server.gaps,
   };
 }
@@ -70,10 +78,7 @@ function serverOfImage(
 }
 
 function serverInScript(words: readonly Word[], variables: readonly Variable[]) {
-  // In YAML, a script of several lines begins on the line after its `|`.
-  const commands = words.flatMap((word) =>
-    commandsIn(word.text, { ...word, line: word.line + (word.text.includes('\n') ? 1 : 0) }),
-  );
+  const commands = words.map(scriptIn).flatMap((word) => commandsIn(word.text, word));
   // A script may call etcd several times, as in `etcd --version`. Take the call with the most words.
   const [server] = commands
     .flatMap((command) => serverIn(command)?.server ?? [])

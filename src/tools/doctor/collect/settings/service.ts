@@ -7,14 +7,15 @@ import { Unit } from '../../../pods/systemd/unit.js';
 import type { UnitFiles } from '../../../pods/systemd/unit-search.js';
 import type { Misreading, Variable, Word } from '../../../pods/written.js';
 import { launchOfDockerRun } from './docker-run.js';
-import { type Launch, readText, unexpandedVariables } from './launch.js';
-import { serverOfCommand, wrapperGap } from './server-command.js';
+import { type Launch, MAX_FILE_BYTES, readText, unexpandedVariables } from './launch.js';
+import { directServer, wrappedServer, wrapperGap } from './server-command.js';
+import { type Invocation, type ScriptReader, UNKNOWN_TEXT } from './shell-script.js';
+import { NO_SCRIPTS, type Unwrapped, unwrapped } from './wrappers.js';
 
 /** With these directives, or in these programs, etcd sees other files than the doctor. */
 const OTHER_ROOT = ['RootDirectory', 'RootImage', 'BindPaths', 'BindReadOnlyPaths'];
 const CONTAINER_PROGRAM =
   /(^|[/\s])(docker|podman|nerdctl|ctr|runc|rkt|chroot|systemd-nspawn|etcd-wrapper)(\s|$)/;
-const FIRST_LINE_BYTES = 80;
 
 /** Returns undefined if the unit starts another program. */
 export async function launchOfUnit(fs: Fs, source: UnitFiles): Promise<Launch | undefined> {
@@ -23,13 +24,17 @@ export async function launchOfUnit(fs: Fs, source: UnitFiles): Promise<Launch | 
   const { variables, missingFiles } = environment;
   const gaps = [...source.gaps, ...environment.gaps];
   const words = unit.commandWith(variables, gaps.length === 0);
+  const inner = await innermostCommand(fs, unit, words, variables);
+  // An unknown word may be any option of Docker, or a part of a volume's path.
+  const isKnown = !inner.words.some(({ text }) => text.includes(UNKNOWN_TEXT));
   const launch =
-    (await launchOfDockerRun(fs, words, variables)) ??
-    (await launchOnHost(fs, unit, words, variables));
+    (isKnown ? await launchOfDockerRun(fs, inner.words, inner.variables) : undefined) ??
+    (await launchOnHost(fs, unit, { words, variables }, inner));
   if (launch === undefined) return undefined;
-  const unexpanded = launch.gaps?.length
-    ? []
-    : unexpandedVariables(launch.words, variables, 'systemd', (name) => `\${${name}}`);
+  const unexpanded =
+    launch.gaps?.length || inner.hasShell || launch.hasShell
+      ? []
+      : unexpandedVariables(launch.words, variables, 'systemd', (name) => `\${${name}}`);
   return {
     ...launch,
     form: 'unit',
@@ -40,24 +45,48 @@ export async function launchOfUnit(fs: Fs, source: UnitFiles): Promise<Launch | 
   };
 }
 
-async function launchOnHost(
+async function innermostCommand(
   fs: Fs,
   unit: Unit,
   words: readonly Word[],
   variables: readonly Variable[],
+): Promise<Unwrapped> {
+  // systemd replaces `${NAME}` before the shell can, even if only the script assigns that variable.
+  const line = unit.command.words.map(({ text }) => text).join(' ');
+  const isReplacedEarly = [...line.matchAll(/(?<!\$)\$\{(\w+)\}/g)].some(([reference, name]) => {
+    return line.includes(`${name}=`) && words.some(({ text }) => text.includes(reference));
+  });
+  if (isReplacedEarly) return { words, variables, hasShell: false };
+  const read: ScriptReader = (path) => readScript(fs, path);
+  return unwrapped({ words, variables }, otherRoots(unit).length > 0 ? NO_SCRIPTS : read);
+}
+
+function otherRoots(unit: Unit): string[] {
+  return OTHER_ROOT.filter((name) => unit.values(name).length > 0);
+}
+
+async function launchOnHost(
+  fs: Fs,
+  unit: Unit,
+  outer: Invocation,
+  inner: Unwrapped,
 ): Promise<Launch | undefined> {
+  const direct = directServer(inner);
+  const { words, variables } = direct ? inner : outer;
   const [program] = words;
-  const server = program && serverOfCommand(words, variables);
+  const server = direct ?? wrappedServer(words, variables);
   if (program === undefined || server === undefined) return undefined;
-  const roots = OTHER_ROOT.filter((name) => unit.values(name).length > 0);
+  const roots = otherRoots(unit);
   const isContained =
-    server.gaps.length > 0 && words.some(({ text }) => CONTAINER_PROGRAM.test(text));
-  const mayBeScript = server.gaps.length === 0 && server.program === 'etcd';
-  const isScript = mayBeScript && (await isShellScript(fs, program.text));
+    !direct && [...words, ...inner.words].some(({ text }) => CONTAINER_PROGRAM.test(text));
+  // Kubespray, for one, installs a script under the name `etcd`.
+  const isScript =
+    direct?.program === 'etcd' && /^#!.*sh\b/.test((await readScript(fs, program.text)) ?? '');
   return {
     ...server,
     form: 'unit',
     variables,
+    hasShell: inner.hasShell,
     gaps: [
       ...(isScript ? [wrapperGap(`the script ${program.text}`)] : server.gaps),
       ...roots.map((name) => `the files that etcd sees with ${name}=`),
@@ -71,24 +100,24 @@ async function launchOnHost(
     preparesDirectories:
       unit.values('StateDirectory').length > 0 ||
       unit.values('ExecStartPre').some((value) => /\b(chown|install)\b/.test(value)),
-    workingDirectory: unit
-      .values('WorkingDirectory')
-      .at(-1)
-      ?.match(/^-?(\/.*)/)?.[1],
+    workingDirectory:
+      inner.directory ??
+      unit
+        .values('WorkingDirectory')
+        .at(-1)
+        ?.match(/^-?(\/.*)/)?.[1],
   };
 }
 
-/** Kubespray, for one, installs a script under the name `etcd`, which starts a container. */
-async function isShellScript(fs: Fs, path: string): Promise<boolean> {
+/** Returns undefined for a file that is missing, or too large to be anything but a program. */
+async function readScript(fs: Fs, path: string): Promise<string | undefined> {
   try {
     const { size = 0, isDirectory } = (await fs.stat(path)) ?? {};
-    if (size === 0 || isDirectory) return false;
-    const file = await fs.open(path, { read: true });
-    const start = await file.read(0, Math.min(size, FIRST_LINE_BYTES)).finally(() => file.close());
-    return /^#!.*sh\b/.test(start.toString('latin1'));
+    if (size === 0 || size > MAX_FILE_BYTES || isDirectory) return undefined;
+    return await readText(fs, path);
   } catch (error) {
     // Only a binary can be run by those who may not read it.
-    if (isErrno(error, 'EACCES')) return false;
+    if (isErrno(error, 'EACCES', 'ENOTDIR')) return undefined;
     throw error;
   }
 }

@@ -7,7 +7,7 @@ import { expanded, unquoted } from './launch.js';
 /** The value ends with the line, unless a quote or a backslash continues it. */
 const SHELL_ASSIGNMENT =
   /^[ \t]*(?:export[ \t]+)?([A-Za-z_]\w*)[ \t]*=[ \t]*((?:"(?:[^"\\]|\\[\s\S])*"|'[^']*'|\\[\s\S]|.)*)/gm;
-/** Reads a file as a shell or Compose does. This is also the choice if its reader is unknown. */
+/** Reads a file as a shell does. This is also the choice if its reader is unknown. */
 export function shellVariables(file: string, text: string): Variable[] {
   const variables: Variable[] = [];
   for (const { value, ...rest } of assignmentsIn(file, text, SHELL_ASSIGNMENT)) {
@@ -18,13 +18,18 @@ export function shellVariables(file: string, text: string): Variable[] {
   return variables;
 }
 
-/** Returns the numbers of the lines that are no comment, and that {@link shellVariables} skips. */
-export function skippedLines(text: string): number[] {
-  const rest = text.replace(SHELL_ASSIGNMENT, (assignment) => assignment.replace(/[^\n]/g, ''));
-  return rest.split('\n').flatMap((line, at) => (/^\s*(#|$)/.test(line) ? [] : at + 1));
-}
-
-/** Reads the file of `docker run --env-file`, in which even quotes belong to the value. */
-export function dockerVariables(file: string, text: string): Variable[] {
-  return assignmentsIn(file, text, /^[ \t]*(\w+)=(.*)/gm);
+/**
+ * Reads the file of `docker run --env-file`, in which even quotes belong to the value.
+ * @param outer the variables of the caller, from which a name alone takes its value
+ */
+export function dockerVariables(
+  file: string,
+  text: string,
+  outer: readonly Variable[],
+): Variable[] {
+  return assignmentsIn(file, text, /^[ \t]*(\w+)(=.*|$)/gm).flatMap((each) =>
+    each.value === ''
+      ? (outer.findLast(({ name }) => name === each.name) ?? [])
+      : { ...each, value: each.value.slice(1) },
+  );
 }
