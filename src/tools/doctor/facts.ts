@@ -283,6 +283,8 @@ export interface RangeFacts {
   readonly bytes: number;
   /** Number of keys that were read. */
   readonly sampledKeys?: number | undefined;
+  /** Size of these keys' earlier values that no compaction has removed; a low estimate. */
+  readonly oldBytes?: number | undefined;
 }
 
 /** All keys that exist now, without their history. */

@@ -169,6 +169,8 @@ export interface SlownessFacts {
   readonly episodes: readonly Episode[];
   /** The bursts that are too brief for an episode, taken together. Undefined if they are few. */
   readonly spikes?: (Episode & { readonly count: number }) | undefined;
+  /** The last slow moments, if they are no episode. They may be the beginning of one. */
+  readonly latest?: Episode | undefined;
   /** The number of milder episodes that did not fit. */
   readonly omittedEpisodes: number;
   /** The latest events, for a chart. */
@@ -184,6 +186,11 @@ export function withoutPrefixes(facts: SlownessFacts): SlownessFacts {
       shapes: tally.shapes.map((shape) => ({ ...shape, prefix: undefined })),
     })),
   });
-  const { episodes, spikes } = facts;
-  return { ...facts, episodes: episodes.map(unnamed), ...(spikes && { spikes: unnamed(spikes) }) };
+  const { episodes, spikes, latest } = facts;
+  return {
+    ...facts,
+    episodes: episodes.map(unnamed),
+    ...(spikes && { spikes: unnamed(spikes) }),
+    ...(latest && { latest: unnamed(latest) }),
+  };
 }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../../src/client/client.js';
+import { operation } from '../../../src/client/transactions.js';
 import Doctor from '../../../src/commands/doctor.js';
 import History from '../../../src/commands/history.js';
 import type { Verdict } from '../../../src/tools/doctor/verdict.js';
@@ -82,6 +83,54 @@ describeReleases('doctor and hot keys', [6], (release) => {
       exitCode: 0,
       stdout: expect.stringContaining('replicas'),
     });
+  });
+
+  it('blames a prefix whose keys come and go, and shows its changes', async () => {
+    const { client, ask, bundle } = await start();
+    for (let round = 0; round < 60; round++) {
+      await client.put(`/election/${round}`, 'x'.repeat(100_000));
+      await client.kv.deleteRange({ key: `/election/${round}` });
+    }
+    await client.kv.compact({ revision: 3, physical: true });
+    const { verdicts } = await ask(`--bundle=${bundle}`);
+    expect(verdicts).toMatchObject([
+      { title: 'Writes below /election/ fill the database between compactions' },
+    ]);
+    expect(readFileSync(bundle, 'utf8')).not.toContain('/election');
+    const [advice = ''] = verdicts[0]?.next.flatMap(({ command }) => command ?? []) ?? [];
+    expect(await runCommand(History, advice.split(' ').slice(2))).toMatchObject({
+      exitCode: 0,
+      stdout: expect.stringContaining('/election/59'),
+    });
+  });
+
+  it('blames rewritten keys for a full database, and not the many that have no history', async () => {
+    const { client, ask } = await start();
+    for (let batch = 0; batch < 50; batch++) {
+      const success = Array.from({ length: 100 }, (_, at) =>
+        operation.put({ key: `/config/${batch}-${at}`, value: 'x'.repeat(300) }),
+      );
+      await client.kv.txn({ success });
+    }
+    const fill = async () => {
+      for (let round = 0; ; round++) await client.put(`/events/${round % 100}`, 'x'.repeat(20_000));
+    };
+    await expect(fill()).rejects.toThrow('space exceeded');
+    const { verdicts } = await ask();
+    expect(verdicts).toMatchObject([{ id: 'quota-full' }]);
+    expect(verdicts[0]?.evidence.join('\n')).toMatch(/^\/events\/ has about .* of old revisions/m);
+    expect(JSON.stringify(verdicts)).not.toContain('/config/');
+  });
+
+  it('finds old revisions that later writes have pushed out of the sample', async () => {
+    const { client, ask } = await start();
+    for (let round = 0; round < 120; round++)
+      await client.put(`/events/${round % 10}`, 'x'.repeat(50_000));
+    await Promise.all(Array.from({ length: 1000 }, () => client.put('/heartbeat', 'x')));
+    await client.kv.compact({ revision: 1, physical: true });
+    expect((await ask()).verdicts).toMatchObject([
+      { title: 'Writes below /events/ fill the database between compactions' },
+    ]);
   });
 
   it('names two controllers that fight, until they stop', async () => {

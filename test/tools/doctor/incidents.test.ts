@@ -165,6 +165,34 @@ describe('an incident', () => {
   });
 
   it.each([
+    [0, /^The counts of \/queue\/ visited/],
+    [60_000, /does not show why/],
+  ])('that is going on, with a second of slow counts %i ms before, is %s', (age, title) => {
+    const request = 'key:"/queue/" range_end:"/queue0" count_only:true ';
+    const read = { took: '400ms', prefix: 'read-only range ', request };
+    const call = {
+      'time spent': '400ms',
+      'response type': '/etcdserverpb.KV/Range',
+      'response count': 200_000,
+      'request content': request,
+    };
+    const log =
+      line(0, 'starting an etcd server', { name: 'm1' }) +
+      repeated(
+        100,
+        (at) =>
+          line(99 + at / 100, 'apply request took too long', read) +
+          line(99 + at / 100, 'request stats', call),
+      );
+    const readAt = MIDNIGHT + 100_000 + age;
+    const probes = { localMillis: [1, 1], linearizableMillis: [600, 600, 600] };
+    const { slowness } = factsOfLogs({ 'm1.log': log }, readAt);
+    const facts = cluster([server(1, { more: { probes } })], { slowness, atMillis: readAt + 3000 });
+    expect(diagnose(facts)).toMatchObject([{ title: expect.stringMatching(title) }]);
+    expect(incidentsIn(log)).toEqual([]);
+  });
+
+  it.each([
     [3, 'i/o timeout', 'slow-network'],
     [2, 'i/o timeout', 'slow-requests'],
     [3, 'connection refused', 'slow-requests'],

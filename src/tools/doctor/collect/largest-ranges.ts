@@ -11,6 +11,8 @@ import type { Client } from '../../../client/client.js';
 import { prefixOf } from '../../files/keys/disk-usage.js';
 import { ALL_KEYS, prefixRange, type SourceRange } from '../../sources/source.js';
 import type { CurrentKeys, RangeFacts } from '../facts.js';
+import { sum } from '../series/numbers.js';
+import { topOf } from './written-prefixes.js';
 
 /** Bounds of the search, so that it puts little load on the member. */
 const MAX_PREFIXES = 100;
@@ -35,10 +37,12 @@ export interface RangeSearch {
   readonly limitMillis: number;
   /** The used part of the member's database, which no estimate exceeds. */
   readonly usedBytes: number;
+  /** Undefined if it is not known. */
+  readonly compactRevision?: number | undefined;
 }
 
 export interface FoundRanges {
-  /** In descending order of size. */
+  /** The largest, and those with the most history, in descending order of size. */
   readonly ranges: readonly RangeFacts[];
   /** Undefined if the search ended before it had seen all prefixes. */
   readonly currentKeys: CurrentKeys | undefined;
@@ -48,6 +52,7 @@ export interface FoundRanges {
 class Sample {
   readonly prefix: Buffer;
   readonly #sizes: number[] = [];
+  readonly #oldSizes: number[] = [];
   /** Undefined when all keys have been read. */
   #rest: SourceRange | undefined;
   keys = 0;
@@ -67,11 +72,14 @@ class Sample {
    * that one huge value in the sample does not inflate the estimate.
    */
   get unreadBytes(): number {
-    const median = this.#sizes.toSorted((a, b) => a - b)[(this.sampledKeys - 1) >> 1] ?? 0;
-    return median * (this.keys - this.sampledKeys);
+    return medianOf(this.#sizes) * (this.keys - this.sampledKeys);
   }
 
-  async readPage({ client, callOptions }: RangeSearch): Promise<void> {
+  get oldBytes(): number {
+    return sum(this.#oldSizes) + medianOf(this.#oldSizes) * (this.keys - this.sampledKeys);
+  }
+
+  async readPage({ client, callOptions, compactRevision = Infinity }: RangeSearch): Promise<void> {
     const rest = this.#rest;
     if (rest === undefined) return;
     const read = this.sampledKeys;
@@ -79,7 +87,11 @@ class Sample {
     const limit = Math.max(FIRST_PAGE_KEYS, Math.min(read, fitting, MAX_PAGE_KEYS));
     const request = { ...rest, limit, serializable: true };
     const { kvs, count, more } = await client.kv.range(request, callOptions());
-    for (const { key, value } of kvs) {
+    for (const { key, value, version, createRevision, modRevision } of kvs) {
+      // Of an older key, only one earlier value is sure to be left.
+      const earlier =
+        createRevision > compactRevision ? version - 1 : Number(modRevision > compactRevision);
+      this.#oldSizes.push(earlier * (key.length + value.length));
       this.#sizes.push(key.length + value.length);
       this.bytes += key.length + value.length;
     }
@@ -87,6 +99,10 @@ class Sample {
     this.keys = last === undefined ? this.sampledKeys : Math.max(read + count, this.sampledKeys);
     this.#rest = last && { ...rest, key: Buffer.concat([last.key, Buffer.alloc(1)]) };
   }
+}
+
+function medianOf(sizes: readonly number[]): number {
+  return sizes.toSorted((a, b) => a - b)[(sizes.length - 1) >> 1] ?? 0;
 }
 
 /**
@@ -97,10 +113,9 @@ class Sample {
 export async function largestRanges(search: RangeSearch): Promise<FoundRanges> {
   const deadline = nodeClock.monotonicMillis() + search.limitMillis;
   let samples: Sample[] = [];
-  const sum = (of: (sample: Sample) => number): number =>
-    samples.reduce((total, sample) => total + of(sample), 0);
+  const total = (of: (sample: Sample) => number): number => sum(samples.map(of));
   const mayRead = (): boolean =>
-    nodeClock.monotonicMillis() < deadline && sum(({ bytes }) => bytes) < MAX_SAMPLED_BYTES;
+    nodeClock.monotonicMillis() < deadline && total(({ bytes }) => bytes) < MAX_SAMPLED_BYTES;
 
   // First pass: jump from prefix to prefix, and read one page of each.
   let from: Buffer | undefined = ALL_KEYS.key;
@@ -125,21 +140,27 @@ export async function largestRanges(search: RangeSearch): Promise<FoundRanges> {
   }
 
   // Scale the estimates down if together they exceed what the database can hold.
-  const room = Math.max(0, search.usedBytes - sum(({ bytes }) => bytes));
-  const estimatedBytes = sum(({ unreadBytes }) => unreadBytes);
+  const room = Math.max(0, search.usedBytes - total(({ bytes }) => bytes));
+  const estimatedBytes = total(({ unreadBytes }) => unreadBytes);
   const scale = Math.min(1, room / Math.max(1, estimatedBytes));
   const bytesOf = ({ bytes, unreadBytes }: Sample) => bytes + Math.floor(scale * unreadBytes);
   const ranges = samples.map((sample): RangeFacts => {
     const { prefix, keys, sampledKeys } = sample;
-    return { prefix: shownKey(prefix), keys, bytes: bytesOf(sample), sampledKeys };
+    const oldBytes = Math.min(sample.oldBytes, room);
+    return { prefix: shownKey(prefix), keys, bytes: bytesOf(sample), sampledKeys, oldBytes };
   });
   const currentKeys = {
-    keys: sum(({ keys }) => keys),
-    bytes: sum(bytesOf),
-    sampledKeys: sum(({ sampledKeys }) => sampledKeys),
+    keys: total(({ keys }) => keys),
+    bytes: total(bytesOf),
+    sampledKeys: total(({ sampledKeys }) => sampledKeys),
   };
+  const oldest = ranges
+    .toSorted((a, b) => (b.oldBytes ?? 0) - (a.oldBytes ?? 0))
+    .slice(0, SHOWN_RANGES);
   return {
-    ranges: ranges.sort((a, b) => b.bytes - a.bytes).slice(0, SHOWN_RANGES),
+    ranges: ranges
+      .sort((a, b) => b.bytes - a.bytes)
+      .filter((each, at) => at < SHOWN_RANGES || (each.oldBytes && oldest.includes(each))),
     currentKeys: from === undefined ? currentKeys : undefined,
   };
 }
@@ -153,5 +174,7 @@ async function firstPrefix(
   const [first] = (await client.kv.range(request, callOptions())).kvs;
   if (first === undefined) return undefined;
   const text = first.key.toString('latin1');
-  return Buffer.from(prefixOf(text, '/', DEPTH) || text.slice(0, 1), 'latin1');
+  // A key such as `/leader` must not make one range of all keys.
+  const prefix = prefixOf(text, '/', DEPTH);
+  return Buffer.from(prefix.length > 1 ? prefix : topOf(text), 'latin1');
 }

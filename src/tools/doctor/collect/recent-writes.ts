@@ -1,6 +1,6 @@
 /**
- * Finds the keys that are rewritten most. It reads the latest revisions instead of waiting for new
- * ones, so it also works when a full database refuses writes.
+ * Finds the keys and prefixes that are written most. It reads the latest revisions instead of waiting
+ * for new ones, so it also works when a full database refuses writes.
  */
 
 import { groupedBy } from '../../../base/maps.js';
@@ -10,6 +10,7 @@ import type { ClusterSource } from '../../sources/cluster-source.js';
 import { ALL_KEYS, type SourceChange } from '../../sources/source.js';
 import { type MetricsWindow, total } from '../series/metrics.js';
 import type { HotKey, RecentWrites } from '../write-facts.js';
+import { bytesOf, writtenPrefixes } from './written-prefixes.js';
 
 /** Bounds of the sample, so that it puts little load on the member. */
 const MAX_REVISIONS = 1000;
@@ -63,7 +64,13 @@ export async function recentWrites(
         ...patternOf(ofKey.slice(-COMPARED_VALUES)),
       };
     });
-  return { revision: sample.to, revisions, bytes, hotKeys };
+  return {
+    revision: sample.to,
+    revisions,
+    bytes,
+    hotKeys,
+    prefixes: writtenPrefixes(sample.changes),
+  };
 }
 
 /**
@@ -89,10 +96,6 @@ async function readSample(source: ChangeSource): Promise<Sample> {
     wanted = Math.min(GROWTH * wanted, fitting, available);
   }
   return sample;
-}
-
-function bytesOf(changes: readonly SourceChange[]): number {
-  return changes.reduce((sum, { keyValue: { key, value } }) => sum + key.length + value.length, 0);
 }
 
 /**

@@ -8,8 +8,10 @@ import { errorText } from '../../../client/errors.js';
 import { ClusterSource } from '../../sources/cluster-source.js';
 import type { Facts, ServerStatus } from '../facts.js';
 import { diagnose } from '../rules/diagnose.js';
+import { growthNotes } from '../rules/growth.js';
 import { mayHaveLoop } from '../rules/hot-keys.js';
 import { mayHideHistory } from '../rules/space.js';
+import { type MetricsWindow, total } from '../series/metrics.js';
 import type { ClusterAccess } from './examined-server.js';
 import { type FoundRanges, largestRanges } from './largest-ranges.js';
 import type { Omissions } from './omissions.js';
@@ -24,7 +26,7 @@ const ABOUT_RANGES: ReadonlySet<string> = new Set([
   'large-reads',
 ]);
 
-/** Verdicts that hot keys can explain. */
+/** Verdicts that the latest writes can explain. */
 const ABOUT_WRITES: ReadonlySet<string> = new Set(['quota-full', 'not-compacted', 'write-churn']);
 
 interface SampledMember {
@@ -36,8 +38,11 @@ interface SampledMember {
 
 export async function sampleKeys(facts: Facts, member: SampledMember): Promise<Partial<Facts>> {
   const needsRanges = mayHideHistory(facts) || hasVerdict(facts, ABOUT_RANGES);
-  const ranges = needsRanges ? await readRanges(member) : undefined;
-  const needsWrites = mayHaveLoop(facts) || hasVerdict({ ...facts, ...ranges }, ABOUT_WRITES);
+  const ranges = needsRanges ? await readRanges(facts, member) : undefined;
+  const needsWrites =
+    mayHaveLoop(facts) ||
+    growthNotes(facts).length > 0 ||
+    hasVerdict({ ...facts, ...ranges }, ABOUT_WRITES);
   return { ...ranges, ...(needsWrites && { recentWrites: await readWrites(facts, member) }) };
 }
 
@@ -45,18 +50,22 @@ function hasVerdict(facts: Facts, ids: ReadonlySet<string>): boolean {
   return diagnose(facts).some(({ id }) => ids.has(id));
 }
 
-async function readRanges({
-  client,
-  status,
-  access,
-  omissions,
-}: SampledMember): Promise<FoundRanges | undefined> {
+function metricsOf({ servers }: Facts, { memberId }: ServerStatus): MetricsWindow | undefined {
+  return servers.find((each) => each.memberId === memberId && each.metrics)?.metrics;
+}
+
+async function readRanges(
+  facts: Facts,
+  { client, status, access, omissions }: SampledMember,
+): Promise<FoundRanges | undefined> {
+  const samples = metricsOf(facts, status)?.last ?? {};
   try {
     const found = await largestRanges({
       client,
       callOptions: access.callOptions,
       limitMillis: access.connectMillis,
       usedBytes: status.usedBytes || status.databaseBytes,
+      compactRevision: total(samples, 'etcd_debugging_mvcc_compact_revision'),
     });
     if (found.currentKeys === undefined) {
       omissions.add('largest ranges: only the first prefixes; `etcdkit data du` adds up all keys');
@@ -69,13 +78,11 @@ async function readRanges({
 }
 
 async function readWrites(
-  { servers }: Facts,
+  facts: Facts,
   { client, status, access, omissions }: SampledMember,
 ): Promise<Facts['recentWrites']> {
   const { callOptions } = access;
-  const metrics = servers.find(
-    (each) => each.memberId === status.memberId && each.metrics,
-  )?.metrics;
+  const metrics = metricsOf(facts, status);
   try {
     return await recentWrites(new ClusterSource({ client, name: '', callOptions }), metrics);
   } catch (error) {

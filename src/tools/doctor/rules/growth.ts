@@ -9,7 +9,9 @@ import { durationText, HOUR } from '../../../base/period.js';
 import type { Facts } from '../facts.js';
 import { answering } from '../member-state.js';
 import { increase, type MetricsWindow, total } from '../series/metrics.js';
+import { sum } from '../series/numbers.js';
 import type { LoggedMember } from '../slowness-facts.js';
+import { dominantPrefix, writtenText } from '../write-facts.js';
 
 /** Growth is steady if its rates in this many parts of a period differ by at most `MAX_SPREAD`. */
 const PARTS = 3;
@@ -20,6 +22,8 @@ const LATEST_COMPACTIONS = [Infinity, 13, 7];
 const MAX_EXTRAPOLATION = 100;
 /** How far a forecast from a few seconds reaches. etcd's own alert rule has the same limit. */
 const LIVE_HORIZON_MILLIS = 4 * HOUR;
+/** Keys that come and go leave a few over at the end of any sample. */
+const MIN_ADDED_SHARE = 0.05;
 
 const QUOTA_METRIC = 'etcd_server_quota_backend_bytes';
 const USED_METRIC = 'etcd_mvcc_db_total_size_in_use_in_bytes';
@@ -35,7 +39,22 @@ export function growthNotes(facts: Facts): readonly string[] {
       (count) => loggedForecast(compactions.slice(-count), presentQuota ?? quotaBytes ?? 0) ?? [],
     ),
   );
-  return [...logged, ...windows.flatMap((window) => liveForecast(window) ?? [])].slice(0, 1);
+  const [forecast] = [...logged, ...windows.flatMap((window) => liveForecast(window) ?? [])];
+  return forecast === undefined ? [] : [[forecast, ...sourceTexts(facts)].join('; ')];
+}
+
+/** Only additional keys outlast a compaction. Without any, rewrites are what adds to the size. */
+function sourceTexts({ recentWrites }: Facts): string[] {
+  const added = sum((recentWrites?.prefixes ?? []).map(({ addedBytes }) => addedBytes));
+  const hasNewKeys = added > MIN_ADDED_SHARE * (recentWrites?.bytes ?? 0);
+  const source = hasNewKeys
+    ? dominantPrefix(recentWrites, ({ addedBytes }) => addedBytes, added)
+    : dominantPrefix(recentWrites, ({ bytes }) => bytes);
+  if (source === undefined) return [];
+  const newKeys = hasNewKeys
+    ? `, and gained about ${humanizeBytes(source.addedBytes)} of new keys`
+    : '';
+  return [writtenText(recentWrites, source) + newKeys];
 }
 
 function loggedForecast(sizes: Sizes, quotaBytes: number): string | undefined {

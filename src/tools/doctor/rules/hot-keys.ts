@@ -9,7 +9,7 @@ import type { Facts } from '../facts.js';
 import { answering } from '../member-state.js';
 import { increase } from '../series/metrics.js';
 import type { Rule, Step } from '../verdict.js';
-import type { HotKey } from '../write-facts.js';
+import type { HotKey, WrittenPrefix } from '../write-facts.js';
 
 /** Heartbeats and leader elections write a key less often than this. */
 const LOOP_WRITES_PER_SECOND = 2;
@@ -82,11 +82,13 @@ function hotKeyText({ recentWrites }: Facts, hot: HotKey): string {
   ].join('');
 }
 
-/** Returns the step that shows a key's latest changes; none if no command can name the key. */
-export function historySteps(facts: Facts, { argument }: HotKey): readonly Step[] {
+/** Returns the step that shows the latest changes; none if no command can name the keys. */
+export function historySteps(facts: Facts, target: HotKey | WrittenPrefix): readonly Step[] {
+  const { argument } = target;
   if (argument === undefined || argument.startsWith('-')) return [];
   const { revision = 0, revisions = 0 } = facts.recentWrites ?? {};
   const start = revision - Math.min(revisions, SHOWN_REVISIONS) + 1;
-  const command = clusterCommand(facts, ['history', argument, `--start-rev=${start}`]);
+  const keys = 'puts' in target ? [argument, '--prefix'] : [argument];
+  const command = clusterCommand(facts, ['history', ...keys, `--start-rev=${start}`]);
   return [{ text: 'See its latest changes', command, optional: true }];
 }

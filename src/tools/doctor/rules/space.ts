@@ -13,7 +13,8 @@ import type { CurrentKeys, Facts, ServerFacts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
 import { total } from '../series/metrics.js';
 import type { Rule, Step } from '../verdict.js';
-import { dominantKey, historySteps, hotKeyTexts } from './hot-keys.js';
+import { historySource, historyTexts, seenHistoryBytes } from './history-source.js';
+import { historySteps, hotKeyTexts } from './hot-keys.js';
 
 /** The quota to assume if a server has no quota or does not report it. */
 const UNKNOWN_QUOTA = Number.POSITIVE_INFINITY;
@@ -79,7 +80,7 @@ export function spaces(facts: Facts): readonly Space[] {
       revisions,
       wasCompacted: compacted > 0,
       keys,
-      historyBytes: historyBytesOf({ usedBytes, revisions, keys }, facts.currentKeys),
+      historyBytes: historyBytesOf({ usedBytes, revisions, keys }, facts),
       freeBytes: databaseBytes - usedBytes,
     };
   });
@@ -87,23 +88,26 @@ export function spaces(facts: Facts): readonly Space[] {
 
 /**
  * Estimates the bytes that old revisions take. The first estimate assumes that all revisions are
- * equally large. If the size of the current keys is known, it gives two bounds for that estimate:
+ * equally large, unless the samples have shown more than that. If the size of the current keys is known, it gives two bounds for that estimate:
  * - The history takes at most the used space minus the size of the current keys.
  * - If all current keys were read, it takes at least the used space minus the most that those keys
  *   can occupy (see `ROW_BYTES` and `PAGE_FACTOR`).
  */
 function historyBytesOf(
   { usedBytes, revisions, keys }: Readonly<Record<'usedBytes' | 'revisions' | 'keys', number>>,
-  current: CurrentKeys | undefined,
+  facts: Facts,
 ): number {
+  const current = facts.currentKeys;
   // Subtract the number of keys, because a compaction keeps one revision of each key.
   const old = Math.max(revisions - keys, 0);
   const byNumber = (usedBytes * old) / Math.max(old + keys, 1);
-  if (current === undefined || revisions === 0) return byNumber;
+  if (revisions === 0) return byNumber;
+  const estimate = Math.min(Math.max(byNumber, seenHistoryBytes(facts)), usedBytes);
+  if (current === undefined) return estimate;
   const most = Math.max(usedBytes - current.bytes, 0);
   const isMeasured = current.sampledKeys === current.keys;
   const least = isMeasured ? usedBytes - PAGE_FACTOR * (current.bytes + ROW_BYTES * keys) : 0;
-  return Math.min(Math.max(byNumber, least), most);
+  return Math.min(Math.max(estimate, least), most);
 }
 
 /**
@@ -153,7 +157,9 @@ export const fullDatabase: Rule = (facts) => {
     command: clusterCommand(facts, ['maintain', 'defrag', '--yes']),
   };
   const isMostlyFree = isBelow(1 / 2, ({ fileBytes, freeBytes }) => fileBytes - freeBytes);
-  const isOld = full.some(hasLargeHistory);
+  const old = full.find(hasLargeHistory);
+  // Large current keys are no cause if they would leave most of the database free.
+  const isMostlyOld = old !== undefined && old.historyBytes > (old.fileBytes - old.freeBytes) / 2;
   return [
     {
       id: 'quota-full',
@@ -162,12 +168,13 @@ export const fullDatabase: Rule = (facts) => {
         ...full.map((space) => sizeText(facts, space)),
         ...(hasAlarm ? ['the NOSPACE alarm is active'] : []),
         ...full.slice(0, 1).flatMap((space) => wasteTexts(facts, space)),
+        ...(old ? historyTexts(facts) : []),
         ...hotKeyTexts(facts),
-        ...rangeTexts(facts),
+        ...(isMostlyOld ? [] : rangeTexts(facts)),
       ],
       next: isMostlyFree
         ? [defragment, disarm]
-        : [recovery(facts), ...(isOld ? historyRemedies(facts) : makeRoom(facts))],
+        : [recovery(facts), ...(old ? historyRemedies(facts, old) : makeRoom(facts))],
     },
   ];
 };
@@ -175,23 +182,30 @@ export const fullDatabase: Rule = (facts) => {
 /** Reports that old revisions fill the database, with or without compactions. */
 export const largeHistory: Rule = (facts) => {
   const old = spaces(facts).filter(hasLargeHistory);
-  if (old.length === 0 || fullDatabase(facts).length > 0) return [];
+  const [first] = old;
+  if (first === undefined || fullDatabase(facts).length > 0) return [];
   const evidence = [
     ...old.map((space) => sizeText(facts, space)),
-    ...old.slice(0, 1).flatMap((space) => wasteTexts(facts, space)),
+    ...wasteTexts(facts, first),
+    ...historyTexts(facts),
     ...hotKeyTexts(facts),
   ];
   if (isCompacting(facts)) {
-    const key = dominantKey(facts)?.key;
-    const title = `${key === undefined ? 'Writes' : `Rewrites of ${key}`} fill the database between compactions`;
-    return [{ id: 'write-churn', title, evidence, next: historyRemedies(facts) }];
+    const { subject = 'Writes', isExtrapolated } = historySource(facts, first) ?? {};
+    const title = `${subject} fill the database between compactions${isExtrapolated ? ' (likely cause)' : ''}`;
+    return [{ id: 'write-churn', title, evidence, next: historyRemedies(facts, first) }];
   }
   // The time of the last compaction is lost in a restart, so only this proves that there was none.
   const title = old.some(({ wasCompacted }) => wasCompacted)
     ? 'Old revisions fill the database, and no recent compaction is known'
     : 'The history is not being compacted, and fills the database';
   return [
-    { id: 'not-compacted', title, evidence, next: [recovery(facts), ...historyRemedies(facts)] },
+    {
+      id: 'not-compacted',
+      title,
+      evidence,
+      next: [recovery(facts), ...historyRemedies(facts, first)],
+    },
   ];
 };
 
@@ -209,13 +223,17 @@ function isCompacting(facts: Facts): boolean {
 }
 
 /** Returns the steps that keep old revisions from filling the database again. */
-function historyRemedies(facts: Facts): readonly Step[] {
-  const hot = dominantKey(facts);
+function historyRemedies(facts: Facts, space: Space): readonly Step[] {
+  const { key, written } = historySource(facts, space) ?? {};
   const compaction = isCompacting(facts) ? SHORTER_HISTORY : REGULAR_COMPACTION;
-  if (hot === undefined) return [compaction];
-  const writer = hot.writers.join(' and ') || 'the client';
-  const text = `Each write stores the whole value again. If these writes are not intended, stop ${writer} from rewriting ${hot.key ?? 'that key'}`;
-  return [{ text, optional: true }, ...historySteps(facts, hot), compaction];
+  const target = key ?? written;
+  if (target === undefined)
+    return [usageStep(facts, 'See which prefixes have the old revisions'), compaction];
+  const writer = key?.writers.join(' and ') || 'the client';
+  const text = key
+    ? `Each write stores the whole value again. If these writes are not intended, stop ${writer} from rewriting ${key.key ?? 'that key'}`
+    : `A value takes space until the next compaction, even if it was replaced or deleted. If the writes below ${written?.prefix ?? 'that prefix'} are not intended, stop their client`;
+  return [{ text, optional: true }, ...historySteps(facts, target), compaction];
 }
 
 /** Reports space that a compaction has freed but no defragmentation has reclaimed. */
@@ -266,13 +284,14 @@ function recovery(facts: Facts): Step {
 }
 
 function makeRoom(facts: Facts): readonly Step[] {
-  return [
-    {
-      text: 'If current keys need the space, see which, and delete some or start the members with a larger --quota-backend-bytes',
-      command: clusterCommand(facts, ['data', 'du'], answering(facts).slice(0, 1)),
-      optional: true,
-    },
-  ];
+  const text =
+    'If current keys need the space, see which, and delete some or start the members with a larger --quota-backend-bytes';
+  return [usageStep(facts, text)];
+}
+
+function usageStep(facts: Facts, text: string): Step {
+  const command = clusterCommand(facts, ['data', 'du'], answering(facts).slice(0, 1));
+  return { text, command, optional: true };
 }
 
 function sizeText(facts: Facts, { server, fileBytes, quotaBytes }: Space): string {

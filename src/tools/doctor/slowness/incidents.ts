@@ -207,7 +207,18 @@ function spikeIncidents(facts: Facts): Incident[] {
 function liveIncidents(facts: Facts): Incident[] {
   if (!tracksOf(facts).some(isSlowNow)) return [];
   const period: Period = { start: facts.atMillis - SAMPLE_MILLIS, end: facts.atMillis };
-  return [incidentOf(sceneOf(facts, period, SAMPLE_MILLIS, true), 'ongoing')];
+  // The logs were read before the sample, when this may have been too brief for an episode.
+  const { latest, readAt = 0 } = facts.slowness ?? {};
+  const isSame = latest !== undefined && Math.abs(readAt - latest.end) <= JUST_NOW_MILLIS;
+  const scene = isSame
+    ? sceneOf(
+        facts,
+        { ...latest, ...spanOf([latest, period]) },
+        Math.max(SAMPLE_MILLIS, costOf(latest)),
+        true,
+      )
+    : sceneOf(facts, period, SAMPLE_MILLIS, true);
+  return [incidentOf(scene, 'ongoing')];
 }
 
 /** Totals still tell that something has happened, but not when. */

@@ -4,6 +4,7 @@ import { CHANGE_FACTOR } from '../../series/baseline.js';
 import { sum } from '../../series/numbers.js';
 import { either, SIGNALS, type SignalId } from '../../series/signals.js';
 import type { Operation } from '../../slowness-facts.js';
+import { dominantPrefix, writtenText } from '../../write-facts.js';
 import { byCost, merged } from '../digest/tally.js';
 import { hasSlowSyncs } from '../evidence/symptoms.js';
 import {
@@ -163,12 +164,22 @@ export const surgeOfLoad: Detector = (scene, found) => {
       evidence: [
         ...members.map((witness) => evidenceOf(witness, signal)),
         ...(worst === undefined ? [] : [`the log has ${countedShapeText(worst)} that were slow`]),
+        ...(load.operations?.includes('write') ? writerTexts(scene, signal) : []),
       ],
       next: [{ text: load.advice }],
     });
   }
   return surges;
 };
+
+/** Names the prefix with most of the latest writes, if they belong to the incident. */
+function writerTexts({ facts: { recentWrites }, isOngoing }: Scene, signal: SignalId): string[] {
+  const source =
+    signal === 'writes'
+      ? dominantPrefix(recentWrites, ({ puts, deletes }) => puts + deletes, recentWrites?.revisions)
+      : dominantPrefix(recentWrites, ({ bytes }) => bytes);
+  return isOngoing && source !== undefined ? [writtenText(recentWrites, source)] : [];
+}
 
 function evidenceOf(witness: Witness, signal: SignalId): string {
   const { name, during, before } = witness;

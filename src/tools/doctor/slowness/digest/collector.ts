@@ -69,7 +69,7 @@ export class SlownessCollector {
     const start = Math.max(first, this.#since);
     const end = Math.min(Math.max(...times), this.#until);
     const events = members.flatMap(([, { events }]) => events.all).sort((a, b) => a.end - b.end);
-    const { episodes, spikes } = episodesOf(slots, events);
+    const { episodes, spikes, latest } = episodesOf(slots, events);
     const worst = new Set(
       episodes.toSorted((a, b) => costOf(b) - costOf(a)).slice(0, MAX_EPISODES),
     );
@@ -102,6 +102,7 @@ export class SlownessCollector {
       })),
       episodes: kept.map((each) => ({ ...each, series: seriesMakers.map((make) => make(each)) })),
       ...(spikes && { spikes }),
+      ...(latest && { latest }),
       omittedEpisodes: episodes.length - kept.length,
       events: events
         .filter((event) => event.end >= start && event.start <= end)

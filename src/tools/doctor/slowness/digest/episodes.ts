@@ -24,7 +24,7 @@ const MIN_SPIKES = 12;
 export function episodesOf(
   slots: readonly Slot[],
   events: readonly MemberEvent[],
-): Pick<SlownessFacts, 'episodes' | 'spikes'> {
+): Pick<SlownessFacts, 'episodes' | 'spikes' | 'latest'> {
   const episodes: Episode[] = [];
   const left = new Set(slots);
   const quiet = slots.filter((slot) => !isNotable(slot));
@@ -48,9 +48,12 @@ export function episodesOf(
   const mild = runsOf(withoutRestarts([...left], events), CHRONIC.millis);
   const frequent = mild.filter(isFrequent);
   episodes.push(...frequent.map((run) => episodeOf(run, [], 0)));
+  const rest = mild.filter((run) => !frequent.includes(run)).flat();
+  const latest = runsOf(rest, EDGE_MILLIS).at(-1);
   return {
     episodes: episodes.sort((a, b) => a.start - b.start),
-    spikes: spikesIn(mild.filter((run) => !frequent.includes(run)).flat()),
+    spikes: spikesIn(rest),
+    latest: latest && episodeOf(latest, [], 0),
   };
 }
 
