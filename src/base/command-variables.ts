@@ -11,7 +11,7 @@ export function variableOf(flag: string): string {
   return `ETCDCTL_${flag.toUpperCase().replaceAll('-', '_')}`;
 }
 
-const LOGIN = ['user', 'password', 'auth-jwt-token'].map(variableOf);
+export const LOGIN_VARIABLES = ['user', 'password', 'auth-jwt-token'].map(variableOf);
 const CERTIFICATE = ['cert', 'key'].map(variableOf);
 const ENDPOINTS = variableOf('endpoints');
 
@@ -26,18 +26,18 @@ export function variablesIn(
 }
 
 export function hasLogin(variables: ShellVariables): boolean {
-  return LOGIN.some((name) => variables[name]);
+  return LOGIN_VARIABLES.some((name) => variables[name]);
 }
 
 /** Returns the variables for a command that must not send the login that is in them. */
 export function withoutLogin(variables: ShellVariables): ShellVariables {
-  const login = LOGIN.filter((name) => name in variables);
+  const login = LOGIN_VARIABLES.filter((name) => name in variables);
   return { ...variables, ...Object.fromEntries(login.map((name) => [name, false])) };
 }
 
 /** Returns the variables that {@link etcdkitLine} may empty for a command with these flags. */
 export function emptiedFor(flags: readonly string[]): string[] {
-  return [...conflictsOf(flags), ...LOGIN];
+  return [...conflictsOf(flags), ...LOGIN_VARIABLES];
 }
 
 function conflictsOf(flags: readonly string[]): string[] {
@@ -55,13 +55,13 @@ export function etcdkitLine(words: readonly string[], variables: ShellVariables)
   const flags = options.flatMap((word) => /^--([^=]+)/.exec(word)?.[1] ?? []);
   const conflicts = conflictsOf(flags);
   const emptied = Object.keys(variables).filter(
-    (name) => conflicts.includes(name) || (LOGIN.includes(name) && !variables[name]),
+    (name) => conflicts.includes(name) || (LOGIN_VARIABLES.includes(name) && !variables[name]),
   );
   // A context takes a login from variables only if a variable names the cluster too.
   const needsVariable =
     flags.includes('context') &&
     ENDPOINTS in variables &&
-    [...LOGIN, ...CERTIFICATE].some((name) => variables[name] && !emptied.includes(name));
+    [...LOGIN_VARIABLES, ...CERTIFICATE].some((name) => variables[name] && !emptied.includes(name));
   const moved = needsVariable ? options.find((word) => word.startsWith('--endpoints=')) : undefined;
   const settings = emptied.map((name) =>
     name === ENDPOINTS && moved

@@ -10,6 +10,7 @@ import { assignFlag } from '../../base/flags/flag-set.js';
 import { maskedValue, maskedVariable } from '../../base/flags/secret-flags.js';
 import { formatGoMillis } from '../../base/go-format.js';
 import type { Logger } from '../../base/logger.js';
+import { isAmong } from '../../client/endpoint.js';
 import { OWN_GLOBAL_FLAGS } from '../catalog/global-flags.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
@@ -42,6 +43,15 @@ export function harmlessVariables(
   if (program !== 'etcdkit') return [];
   const emptied = emptiedFor([...given]).filter((name) => environment[name] === '');
   return environment.ETCDCTL_API === '3' ? ['ETCDCTL_API', ...emptied] : emptied;
+}
+
+/** The login in the variables belongs to the cluster that they name, and must not reach another. */
+export function isOtherCluster(
+  endpoints: string,
+  { ETCDCTL_ENDPOINTS: usual }: Readonly<Record<string, string | undefined>>,
+): boolean {
+  if (!usual) return false;
+  return !endpoints.split(',').some((endpoint) => isAmong(endpoint, usual.split(',')));
 }
 
 function flagOf(variable: string, flags: Flags): string | undefined {

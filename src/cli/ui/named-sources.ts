@@ -1,8 +1,10 @@
 import { resolve } from 'node:path';
+import { LOGIN_VARIABLES } from '../../base/command-variables.js';
 import type { SourceKind } from '../../tools/doctor/examination/examine-source.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
 import type { CommandLine } from '../args/flag-set.js';
 import { CONNECTION_FLAGS } from '../catalog/global-flags.js';
+import { isOtherCluster } from '../connection/environment.js';
 import type { Session } from '../connection/session.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { connectionFlags } from '../write/undo-command.js';
@@ -69,9 +71,15 @@ export function takeBackCommands(
     isCluster && name !== undefined && !hasVariable ? [...given, 'endpoints'] : given,
   );
   const target = {
-    program: [...(hasVariable ? ['env', `ETCDCTL_ENDPOINTS=${endpoints}`] : []), 'etcdkit'],
+    program: [...(hasVariable ? pointedAt(endpoints, environment) : []), 'etcdkit'],
     connection: connectionFlags({ flags: { ...session.values, endpoints }, given: named }),
     timelineFlags,
   };
   return (isCluster ? inCluster : fromFile)(target, [...sources, ...files]);
+}
+
+function pointedAt(endpoints: string, environment: Terminal['environment']): string[] {
+  const login = LOGIN_VARIABLES.filter((name) => environment[name]);
+  const emptied = isOtherCluster(endpoints, environment) ? login : [];
+  return ['env', `ETCDCTL_ENDPOINTS=${endpoints}`, ...emptied.map((name) => `${name}=`)];
 }

@@ -8,12 +8,12 @@ import type { Flags } from '../../base/flags/declaration.js';
 import { type PlainObject, plainObject } from '../../base/plain-value.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { shownKey } from '../../base/shown-key.js';
-import { isAmong } from '../../client/endpoint.js';
 import type { Environment } from '../../client/proxy.js';
 import type { NamespaceDeletion } from '../../tools/decoding/namespace-life.js';
 import type { HistorySummary } from '../../tools/read/history-question.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import { givenFlags, type ParsedArguments } from '../args/flag-set.js';
+import { isOtherCluster } from '../connection/environment.js';
 import { PROVIDER_CONFIG_FLAG } from '../decoding/decode-flags.js';
 import { sourceWords as wordsOfSources } from '../sources/source-words.js';
 import { connectionFlags } from './undo-command.js';
@@ -73,9 +73,7 @@ export async function deletionReports(
   const isStore = source !== undefined && !other && !(await isEndpoint(nodeFs, source));
   const isOnlyTimeline = isLatest && timelineFlags.includes('--timeline=1');
   const timeline = isStore && !isOnlyTimeline ? timelineFlags : [];
-  // The login in the variables belongs to the cluster that they name.
-  const usual = environment.ETCDCTL_ENDPOINTS;
-  const isForeign = isTarget && usual && !isAmong(source, usual.split(','));
+  const isForeign = isTarget && isOtherCluster(source, environment);
   const all = variablesIn(environment);
   const variables = isForeign ? withoutLogin(all) : all;
   return deletedNamespaces.map((each) =>

@@ -190,6 +190,21 @@ describe('the command that takes a change back', () => {
     await paste(await commandOf({ from: '6', to: '6' }), environment);
     expect(await values()).toEqual(['before', 'before', 'before']);
   });
+
+  it("keeps the login of the shell's own cluster out of the commands for another", async () => {
+    const [usual, other] = [await startServer(), await startServer()];
+    const addressOf = ({ endpoints }: typeof usual) => endpoints.replace('--endpoints=', '');
+    const environment = { ETCDCTL_ENDPOINTS: addressOf(usual), ETCDCTL_USER: 'root:secret' };
+    for (const shown of [usual, other]) {
+      await shown.put('/a', 'value');
+      const ui = await startUi([addressOf(shown)], { environment });
+      onTestFinished(async () => void (await ui.stop()));
+      const { command } = (await ui.ask('change', { key: '/a', rev: '2' })).takeBack;
+      expect(command.includes(' ETCDCTL_USER= ')).toBe(shown === other);
+      await paste(command, environment);
+      expect(await shown.client.list('/')).toEqual([]);
+    }
+  });
 });
 
 it('serves a user who may read only a prefix', async () => {
