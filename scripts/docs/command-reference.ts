@@ -37,7 +37,7 @@ export function commandReference(manifest: ManifestCommands): string {
       sections.map(({ title, members }) => [title, members.map(nameOf).map(link).join(', ')]),
     ),
     '## Global flags',
-    'Commands accept these flags before or after their name. Those that connect to a cluster also read each from a variable: `--dial-timeout` from `ETCDCTL_DIAL_TIMEOUT`. Setting both a flag and its variable is an error, as in etcdctl.',
+    'Commands accept these flags before or after their name. Those that connect to a cluster also read each from a variable: `--dial-timeout` from `ETCDCTL_DIAL_TIMEOUT`. Setting both a flag and its variable is an error, as in etcdctl. Under the name `etcdkit`, an empty variable makes way for its flag.',
     ...flagTable(PROGRAMS.etcdkit.globalFlags),
     '## Exit codes',
     'A name such as `conflict` is a kind of shortfall: something that the command could not do. With `-w json`, the [last line of stderr](command-line.md#error-codes) lists them.',

@@ -4,11 +4,11 @@ import { pipeline } from 'node:stream/promises';
 import { asBuffer } from '../../../base/bytes.js';
 import { startingWith } from '../../../base/chunks.js';
 import { decodeLossily, utf8Stream } from '../../../base/decode-text.js';
+import { LineSplitter, MAX_LINE_CHARACTERS } from '../../../base/line-splitter.js';
 import { parseJson } from '../../../base/plain-value.js';
 import type { Chunks } from '../../archives/layers.js';
 import { isTextField, ZAP_START } from './envelopes.js';
 import type { LineParser } from './line-parser.js';
-import { LineSplitter, MAX_LINE_CHARACTERS } from './lines.js';
 
 /** A document is parsed as a whole. Log stores put at most about 10,000 entries into one. */
 const MAX_DOCUMENT_BYTES = 24 * 1024 * 1024;

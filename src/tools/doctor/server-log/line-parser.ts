@@ -1,5 +1,6 @@
 /** Turns the lines of one file into records: opens their envelopes, and joins their parts. */
 
+import { bounded, MAX_LINE_CHARACTERS } from '../../../base/line-splitter.js';
 import { parseJson } from '../../../base/plain-value.js';
 import {
   entriesIn,
@@ -9,7 +10,6 @@ import {
   withoutPrefixes,
   ZAP_START,
 } from './envelopes.js';
-import { bounded, MAX_LINE_CHARACTERS } from './lines.js';
 import { parseLogTime } from './log-time.js';
 import type { MetricPages } from './metric-pages.js';
 import { ParsedRecord } from './parsed-record.js';

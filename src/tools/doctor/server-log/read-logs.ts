@@ -4,6 +4,7 @@
  */
 
 import type { Readable } from 'node:stream';
+import { LineSplitter } from '../../../base/line-splitter.js';
 import { Spool } from '../../../base/platform/files/spool.js';
 import {
   filesAt,
@@ -20,7 +21,6 @@ import { alarmsIn, mayBeEtcdctlOutput } from './etcdctl-output.js';
 import { parseFile, textOf } from './file-formats.js';
 import { FileStreams } from './file-streams.js';
 import { LineParser } from './line-parser.js';
-import { LineSplitter } from './lines.js';
 import { type LogFile, walk } from './log-files.js';
 import { membersOf } from './member-logs.js';
 import { merged } from './merge.js';

@@ -1,5 +1,5 @@
-import { createInterface } from 'node:readline';
-import { Readable } from 'node:stream';
+import { asBuffer } from '../../../base/bytes.js';
+import { LineSplitter } from '../../../base/line-splitter.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
@@ -57,12 +57,12 @@ export async function addGrantorsOfAuditLogs(
   const byId = new Map(leases.map((lease) => [BigInt.asUintN(64, lease.id), lease]));
   const times = new Map<SurveyedLease, string>();
   for (const path of paths) {
-    for await (const { time, granted_lease, user, cn, peer = '' } of grantsIn(fs, path)) {
+    await readGrants(fs, path, ({ time, granted_lease, user, cn, peer = '' }) => {
       const lease = byId.get(BigInt(`0x${granted_lease}`));
-      if (lease === undefined || time < (times.get(lease) ?? '')) continue;
+      if (lease === undefined || time < (times.get(lease) ?? '')) return;
       times.set(lease, time);
       lease.grantor = user || cn || peer.replace(/:\d+$/, '');
-    }
+    });
   }
 }
 
@@ -75,7 +75,11 @@ interface AuditedGrant {
   readonly peer?: string;
 }
 
-async function* grantsIn(fs: Fs, path: string): AsyncGenerator<AuditedGrant> {
+async function readGrants(
+  fs: Fs,
+  path: string,
+  take: (grant: AuditedGrant) => void,
+): Promise<void> {
   const content = await openPacked(fs, path);
   try {
     if (content.start.length > 0 && !/"method":"\w+\/\w+"/.test(content.start.toString())) {
@@ -84,11 +88,13 @@ async function* grantsIn(fs: Fs, path: string): AsyncGenerator<AuditedGrant> {
         hint,
       });
     }
-    for await (const line of createInterface({ input: Readable.from(content.chunks) })) {
+    const lines = new LineSplitter((line) => {
       const record = line.includes(GRANT_METHOD) ? parsed(line) : undefined;
       if (record?.method === GRANT_METHOD && /^[\da-f]+$/.test(record.granted_lease ?? ''))
-        yield record;
-    }
+        take(record);
+    });
+    for await (const chunk of content.chunks) lines.add(asBuffer(chunk));
+    lines.end();
   } finally {
     await content.close();
   }
