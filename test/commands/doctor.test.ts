@@ -90,7 +90,13 @@ describe.concurrent('the sizes that doctor reports', () => {
     });
     context.expect(found).toEqual({
       ranges: [
-        { prefix: '/a/b/', keys: 100, bytes: context.expect.closeTo(900_000, -1), sampledKeys: 2 },
+        {
+          prefix: '/a/b/',
+          keys: 100,
+          bytes: context.expect.closeTo(900_000, -1),
+          sampledKeys: 2,
+          oldBytes: 0,
+        },
       ],
       currentKeys: undefined,
     });
