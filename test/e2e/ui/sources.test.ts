@@ -200,7 +200,7 @@ describe('the command that takes a change back', () => {
       const ui = await startUi([addressOf(shown)], { environment });
       onTestFinished(async () => void (await ui.stop()));
       const { command } = (await ui.ask('change', { key: '/a', rev: '2' })).takeBack;
-      expect(command.includes(' ETCDCTL_USER= ')).toBe(shown === other);
+      expect(command?.includes(' ETCDCTL_USER= ')).toBe(shown === other);
       await paste(command, environment);
       expect(await shown.client.list('/')).toEqual([]);
     }
