@@ -1,7 +1,9 @@
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { prefixRange } from '../../../src/base/key-range.js';
 import { bytesText, numberText } from '../../../src/cli/ui/page/text.js';
+import { Permission } from '../../../src/protocol/proto/gen/authpb/auth.js';
 import { hasChromium, startBrowser } from '../../support/browser.js';
 import { PATIENCE_MILLIS } from '../../support/patience.js';
 import { hasRealEtcd } from '../../support/real-etcd.js';
@@ -134,6 +136,24 @@ describe.skipIf(!hasChromium || !hasRealEtcd)('the view Space', () => {
     // Of several sources, the one with the latest state is measured.
     const joined = await uiForTest(`--from=${snapshot}`, `--from=${etcd.dataDir}`);
     expect((await joined.ask('space')).entries).toEqual((await ui.ask('space')).entries);
+  });
+
+  it('shows current values to a user who may not fetch a snapshot, and says why', async () => {
+    const { client, endpoint } = await etcdForTest();
+    for (const key of ['/app/a', '/other']) await client.put(key, 'value');
+    const { auth } = client;
+    await auth.roleAdd('reader');
+    await auth.roleGrantPermission('reader', Permission.create(prefixRange(Buffer.from('/app/'))));
+    for (const name of ['root', 'reader']) {
+      await auth.userAdd({ name, password: 'the-password' });
+      await auth.userGrantRole(name, name);
+    }
+    await auth.enable();
+    const ui = await uiForTest(endpoint, '--user=reader:the-password', '--prefix=/app/');
+    const page = await open(ui, 'space?history=1');
+    await page.getByText(/The history cannot be measured: .*permission denied/).waitFor();
+    await page.getByRole('button', { name: 'Try again' }).waitFor();
+    await namesOn(page).toEqual(['a']);
   });
 
   it('shows the backups in a bucket', async () => {
