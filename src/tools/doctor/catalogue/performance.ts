@@ -110,7 +110,7 @@ export const PERFORMANCE_VERDICTS = {
   'leaked-watchers': {
     severity: 'warning',
     summary:
-      'A member has 10,000 watchers, two for each key and 100 for each watch stream; with more streams this is a note. Or its watchers have grown steadily for half an hour, by 1,000 and by half',
+      'A member has 10,000 watchers, two for each key and 1,000 for each watch stream; with more streams this is a note. Or its watchers have grown steadily for half an hour, by 1,000 and by half',
     remedy: 'says which clients to look at',
   },
   'descriptors-near': {

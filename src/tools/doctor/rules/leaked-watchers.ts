@@ -19,7 +19,7 @@ import { clientName, largestClient, limitSteps } from './limit-steps.js';
  */
 const TOO_MANY = { watchers: 10_000, perKey: 2 };
 /** A client has one stream for all its watchers. Many clients that watch the same keys are no leak. */
-const WATCHERS_PER_STREAM = 100;
+const WATCHERS_PER_STREAM = 1000;
 /** Growth is steady if the lowest number rises from each of some parts of a period to the next. */
 const GROWTH = { parts: 5, millis: 30 * MINUTE, watchers: 1000, factor: 1.5 };
 /** The least share of the whole growth in each step. Clients that move from another member make one step. */
