@@ -1,11 +1,11 @@
 /** The doctor's rule for outages that metrics or etcdctl's saved output show, if no member says how it is now. */
 
+import { many } from '../../../base/counted.js';
 import { humanizeBytes } from '../../../base/go-format.js';
 import { durationText, MINUTE } from '../../../base/period.js';
 import type { Facts } from '../facts.js';
 import { answering } from '../member-state.js';
 import { intervalsOf, type Span } from '../series/span.js';
-import { many } from '../slowness/causes/wording.js';
 import { type Track, tracksOf } from '../slowness/evidence/tracks.js';
 import { hasReachedQuota, isFull } from '../slowness/full-database.js';
 import { reachesPresent } from '../slowness/measured-periods.js';

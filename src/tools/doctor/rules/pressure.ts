@@ -3,9 +3,9 @@
  * watchers that fall behind, failing requests, and file descriptors.
  */
 
+import { many } from '../../../base/counted.js';
 import { answering, serverName } from '../member-state.js';
 import { increase, type Samples, total } from '../series/metrics.js';
-import { many } from '../slowness/causes/wording.js';
 import { incidentsOf } from '../slowness/incidents.js';
 import type { Rule, SymptomRule } from '../verdict.js';
 

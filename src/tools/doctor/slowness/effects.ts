@@ -1,5 +1,6 @@
 /** Says what clients suffered during an incident, and what else happened meanwhile. */
 
+import { many } from '../../../base/counted.js';
 import { durationText } from '../../../base/period.js';
 import { CHANGE_FACTOR } from '../series/baseline.js';
 import { sum } from '../series/numbers.js';
@@ -7,7 +8,7 @@ import { either } from '../series/signals.js';
 import { Span } from '../series/span.js';
 import type { Tally } from '../slowness-facts.js';
 import type { Scene, Witness } from './causes/scene.js';
-import { clockText, gapsText, many, namesText, shapeText } from './causes/wording.js';
+import { clockText, gapsText, namesText, shapeText } from './causes/wording.js';
 import { byCost, longestRequestIn, measureOf, merged, requestsIn } from './digest/tally.js';
 import { groupBy } from './digest/time-slots.js';
 import { slowReadsOf } from './evidence/probes.js';

@@ -1,5 +1,6 @@
 /** Finds the incidents in whatever is at hand: server logs, a history of metrics, a live sample, totals. */
 
+import { many } from '../../../base/counted.js';
 import { DAY, durationText, SECOND } from '../../../base/period.js';
 import type { Facts } from '../facts.js';
 import type { Incident } from '../incident.js';
@@ -10,7 +11,6 @@ import { Span } from '../series/span.js';
 import type { Episode } from '../slowness-facts.js';
 import { explain } from './causes/explain.js';
 import { type Scene, sceneOf } from './causes/scene.js';
-import { many } from './causes/wording.js';
 import { comparisonOf } from './comparison.js';
 import { costOf, MAX_EPISODES } from './digest/collector.js';
 import { talliesByMember } from './digest/severity.js';

@@ -1,8 +1,9 @@
 /** Notices incidents that come back on a schedule, which points to a timer or a cron job. */
 
+import { many } from '../../../base/counted.js';
 import { DAY, HOUR, MINUTE } from '../../../base/period.js';
 import type { Incident } from '../incident.js';
-import { clockText, many } from './causes/wording.js';
+import { clockText } from './causes/wording.js';
 import { groupBy } from './digest/time-slots.js';
 
 /** Among many incidents at random times, a few fit any schedule. */

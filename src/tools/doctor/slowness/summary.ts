@@ -1,5 +1,6 @@
 /** Prepares the incidents for the doctor's report, as text and as JSON. */
 
+import { many } from '../../../base/counted.js';
 import { durationText } from '../../../base/period.js';
 import { timeText } from '../../sources/time/moment.js';
 import type { Facts } from '../facts.js';
@@ -11,7 +12,7 @@ import { either, SIGNALS } from '../series/signals.js';
 import { gapsAmong, intervalsOf, Span } from '../series/span.js';
 import type { Verdict } from '../verdict.js';
 import { barLines, tableLines } from './bars.js';
-import { gapsText, many, momentText, namesText, shapeText, valueText } from './causes/wording.js';
+import { gapsText, momentText, namesText, shapeText, valueText } from './causes/wording.js';
 import { groupBy } from './digest/time-slots.js';
 import { SLOW_MILLIS, usualReadMillis } from './evidence/probes.js';
 import { tracksOf } from './evidence/tracks.js';

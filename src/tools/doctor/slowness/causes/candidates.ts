@@ -1,5 +1,6 @@
 /** Says what may have caused an incident whose cause was not measured, and what would decide. */
 
+import { many } from '../../../../base/counted.js';
 import type { Cause, Comparison } from '../../incident.js';
 import { FSYNCS, ROUND_TRIPS } from '../../series/readings.js';
 import { SIGNALS } from '../../series/signals.js';
@@ -15,7 +16,7 @@ import {
   wasBusy,
   wasIdle,
 } from './scene.js';
-import { clockText, many, namesText, rangeText, shapeText, valueText } from './wording.js';
+import { clockText, namesText, rangeText, shapeText, valueText } from './wording.js';
 
 /** Requests only waited if Raft took this part of their time. */
 const WAITING_SHARE = 0.8;

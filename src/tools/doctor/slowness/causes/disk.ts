@@ -1,5 +1,6 @@
 /** Finds a slow disk behind an incident, by the durations of its syncs. */
 
+import { many } from '../../../../base/counted.js';
 import { durationText } from '../../../../base/period.js';
 import { moveLeaderSteps } from '../../rejoin-steps.js';
 import { CHANGE_FACTOR } from '../../series/baseline.js';
@@ -21,7 +22,7 @@ import {
   type Witness,
   wasIdle,
 } from './scene.js';
-import { many, namesText, rangeText, whenText } from './wording.js';
+import { namesText, rangeText, whenText } from './wording.js';
 
 interface Sign {
   readonly witness: Witness;

@@ -1,5 +1,6 @@
 /** Finds a defragmentation, a compaction or a snapshot behind an incident. */
 
+import { many } from '../../../../base/counted.js';
 import { humanizeBytes } from '../../../../base/go-format.js';
 import { durationText } from '../../../../base/period.js';
 import { sum } from '../../series/numbers.js';
@@ -17,7 +18,7 @@ import {
   shareOf,
   type Witness,
 } from './scene.js';
-import { clockText, many, namesText, rangeText, whenText } from './wording.js';
+import { clockText, namesText, rangeText, whenText } from './wording.js';
 
 const MAX_NAMED_EVENTS = 5;
 /** Work that does not block is a cause if the slowness began and ended with it, to this degree. */

@@ -1,5 +1,6 @@
 /** Finds links between the members that were slow or broken, and members that fell behind. */
 
+import { many } from '../../../../base/counted.js';
 import { durationText } from '../../../../base/period.js';
 import { CHANGE_FACTOR } from '../../series/baseline.js';
 import { either, SIGNALS } from '../../series/signals.js';
@@ -20,7 +21,7 @@ import {
   wasBusy,
   wasIdle,
 } from './scene.js';
-import { many, namesText, whenText } from './wording.js';
+import { namesText, whenText } from './wording.js';
 
 /** A paused member's connections all time out when it wakes. One that runs keeps on reporting it. */
 const KEPT_TRYING_MILLIS = 4000;

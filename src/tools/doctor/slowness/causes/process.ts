@@ -1,5 +1,6 @@
 /** Finds a process that did not run: it was throttled, frozen or killed. */
 
+import { many } from '../../../../base/counted.js';
 import { durationText } from '../../../../base/period.js';
 import type { MemberEvent } from '../../slowness-facts.js';
 import { RESTART_MILLIS } from '../digest/severity.js';
@@ -19,7 +20,7 @@ import {
   wasBusy,
   wasIdle,
 } from './scene.js';
-import { clockText, many, rangeText, valueText, whenText } from './wording.js';
+import { clockText, rangeText, valueText, whenText } from './wording.js';
 
 /** A member that runs learns of a new leader within milliseconds. Clocks differ by less than this. */
 const LATE_NEWS_MILLIS = 1000;

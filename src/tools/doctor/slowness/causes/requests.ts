@@ -3,6 +3,7 @@
  * A request is blamed for no more time than its size accounts for.
  */
 
+import { many } from '../../../../base/counted.js';
 import { humanizeBytes } from '../../../../base/go-format.js';
 import { durationText } from '../../../../base/period.js';
 import { sum } from '../../series/numbers.js';
@@ -19,7 +20,7 @@ import {
   shareOf,
   type Witness,
 } from './scene.js';
-import { countedShapeText, many, namesText, rangeText, resourceOf, shapeText } from './wording.js';
+import { countedShapeText, namesText, rangeText, resourceOf, shapeText } from './wording.js';
 
 /** Even a loaded member does this much per ms. Time beyond that was spent waiting. */
 const SLOWEST_PACE = { bytes: 10_000, readKeys: 20, countedKeys: 2000, deletedKeys: 20 };

@@ -22,11 +22,6 @@ const OPERATIONS: Readonly<Record<Operation, string>> = {
   authenticate: 'password login',
 };
 
-/** Like `counted`, with separators between thousands. */
-export function many(count: number, singular: string, plural?: string): string {
-  return `${Math.round(count).toLocaleString('en-US')} ${nounFor(count, singular, plural)}`;
-}
-
 export function rangeText({ min, max }: Durations): string {
   return [...new Set([min, max].map(durationText))].join(' to ');
 }
