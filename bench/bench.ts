@@ -24,6 +24,7 @@ import { OfflineBench } from './files/offline-bench.js';
 import { questionFigures } from './files/questions-bench.js';
 import { storedStateFigures } from './files/stored-state-bench.js';
 import { footprintFigures } from './footprint/footprint-bench.js';
+import { openPageFigures } from './footprint/open-page-bench.js';
 import { createCertificate, enableAuth } from './harness/access.js';
 import { runLoad } from './harness/load-process.js';
 import type { BenchOptions, ServerKind } from './harness/options.js';
@@ -164,6 +165,7 @@ export class Bench {
     if (only.includes('past') || only.includes('fortnight'))
       figures.push(...(await pastFigures(this.#parts)));
     if (only.includes('footprint')) figures.push(...(await footprintFigures(this.#parts)));
+    if (only.includes('open-page')) figures.push(...(await openPageFigures(this.#parts)));
     if (only.includes('questions')) figures.push(...(await questionFigures(this.#parts)));
     if (only.includes('breadth')) {
       const { libraryCall, ourTools } = this.#programs;

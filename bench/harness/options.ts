@@ -29,7 +29,7 @@ export interface BenchOptions {
   readonly benchmark: string | undefined;
   /** Size of the values in the workload `large`. */
   readonly gigabytes: number;
-  /** Size of the database in the workloads `everyday` and `included-files`. */
+  /** Size of the database in the workloads `everyday`, `included-files` and `open-page`. */
   readonly megabytes: number;
   /** Number of rounds of changes in the workload `apiserver`. */
   readonly rounds: number;
@@ -44,7 +44,7 @@ export interface BenchOptions {
   /** Where generated data stays for the next run; undefined if it is removed. */
   readonly keptDirectory: string | undefined;
   readonly limits: Limits;
-  /** Length of the workload `ageing`. */
+  /** Length of the workloads `ageing` and `open-page`. */
   readonly minutes: number;
   readonly warmUpMinutes: number;
   /** Whether the aged programs run without V8's compilers. */
@@ -62,8 +62,8 @@ Measures this server and a real etcd side by side, with the same load, on the sa
 
   --only LIST      workloads: ${WORKLOAD_NAMES.join(',')}
                    Default: all but ageing, breadth, everyday, footprint, large, light-load,
-                   list, questions, stalled-snapshot, steady; apiserver only with Kubernetes in
-                   $ETCDKIT_KUBERNETES_BIN_DIR; go-client only with --benchmark
+                   list, open-page, questions, stalled-snapshot, steady; apiserver only with
+                   Kubernetes in $ETCDKIT_KUBERNETES_BIN_DIR; go-client only with --benchmark
   --server WHICH   ours, etcd or both (default both; with --profile: ours)
   --seconds N      measured time of one run (default 4)
   --runs N         runs per workload and server, of which the median counts (default 3)
@@ -75,8 +75,8 @@ Measures this server and a real etcd side by side, with the same load, on the sa
   --etcd PATH      the real etcd, beside its etcdctl and etcdutl (default /usr/bin/etcd)
   --benchmark PATH the program tools/benchmark of etcd's sources, for go-client
   --gigabytes N    size of the values for large (default 2)
-  --megabytes N    size of the database for included-files, and for everyday, which needs zstd
-                   (default 200)
+  --megabytes N    size of the database for included-files, for open-page, which needs chromium,
+                   and for everyday, which needs zstd (default 200)
   --rounds N       rounds of changes for apiserver (default 15)
   --objects N      keys, and uncompacted revisions, for footprint (default 15000)
   --rows PATTERN   rows of breadth, footprint and questions, such as 'history|revert' (default: all)
@@ -86,7 +86,7 @@ Measures this server and a real etcd side by side, with the same load, on the sa
   --keep DIR       keep that data in DIR, and use what an earlier run has left there
   --max-cpu N      CPU seconds after which breadth cuts a command off (default 20)
   --max-memory N   the same for its MiB of memory (default 3000)
-  --minutes N      length of ageing, at least 4 (default 30)
+  --minutes N      length of ageing, at least 4 (default 30), and of open-page, at most 10
   --warm-up N      minutes of the same load before that (default: as many as --minutes)
   --interpreted    age our programs without V8's compilers, whose code can hide a small leak
   --json FILE      write all results there, too
@@ -175,6 +175,7 @@ function workloadsOf(list: string | undefined, hasBenchmark: boolean): readonly 
       'large',
       'light-load',
       'list',
+      'open-page',
       'questions',
       'stalled-snapshot',
       'steady',

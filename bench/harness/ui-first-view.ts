@@ -16,12 +16,32 @@ interface ViewOptions {
 }
 
 /** Measures from the start of `etcdkit ui` until it has answered all that the first view needs. */
-export async function firstView(
+export function firstView(
   program: ServerProgram,
   flags: readonly string[],
   { query = '', environment = {}, whileOpen }: ViewOptions = {},
 ): Promise<ToolRun> {
   const started = performance.now();
+  return withUi(program, flags, environment, async (url, pid) => {
+    const get = async (path: string): Promise<void> => {
+      const response = await fetch(url + path + (path.startsWith('api/') ? query : ''));
+      const body = await response.text();
+      if (!response.ok) throw new Error(`ui: ${path}: ${body}`);
+    };
+    for (const paths of STEPS) await Promise.all(paths.map(get));
+    const run = { seconds: (performance.now() - started) / 1000, peak: peakOf(pid) };
+    await whileOpen?.(get);
+    return run;
+  });
+}
+
+/** Runs `etcdkit ui` for as long as `use` does. */
+export async function withUi<Result>(
+  program: ServerProgram,
+  flags: readonly string[],
+  environment: NodeJS.ProcessEnv,
+  use: (url: string, pid: number | undefined) => Promise<Result>,
+): Promise<Result> {
   const child = spawn(program.command, [...program.args, 'ui', ...flags], {
     env: { ...process.env, ...environment },
   });
@@ -29,15 +49,7 @@ export async function firstView(
   try {
     const [url] = await Promise.race([once(child.stdout, 'data'), ended]);
     if (!Buffer.isBuffer(url)) throw new Error(`ui has ended: ${child.stderr.read()}`);
-    const get = async (path: string): Promise<void> => {
-      const response = await fetch(`${url}`.trim() + path + (path.startsWith('api/') ? query : ''));
-      const body = await response.text();
-      if (!response.ok) throw new Error(`ui: ${path}: ${body}`);
-    };
-    for (const paths of STEPS) await Promise.all(paths.map(get));
-    const run = { seconds: (performance.now() - started) / 1000, peak: peakOf(child.pid) };
-    await whileOpen?.(get);
-    return run;
+    return await use(`${url}`.trim(), child.pid);
   } finally {
     child.kill();
     await ended;

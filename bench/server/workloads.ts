@@ -56,6 +56,7 @@ export const WORKLOAD_NAMES = [
   'past',
   'fortnight',
   'footprint',
+  'open-page',
   'questions',
   'breadth',
   'large',

@@ -27,9 +27,9 @@ import { connectedRequest } from '../cli/sources/open-keys.js';
 import { chosenState, FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { abortedBySignals } from '../cli/terminal/interruption.js';
-import { healthOfFacts, healthOfSource } from '../cli/ui/health.js';
+import { Examiner, type Known } from '../cli/ui/examiner.js';
+import { healthOfFacts } from '../cli/ui/health.js';
 import { type NamedSources, namedSources, takeBackCommands } from '../cli/ui/named-sources.js';
-import type { Health } from '../cli/ui/page/api.js';
 import { type PageServer, servePage } from '../cli/ui/page-server.js';
 import { failureOf, ReadProgress, routesOf, routesOfLogs } from '../cli/ui/routes.js';
 import { ShownSource } from '../cli/ui/shown-source.js';
@@ -43,6 +43,7 @@ import {
   type ShownLogs,
   withPast,
 } from '../tools/doctor/examination/past.js';
+import { Vitals } from '../tools/doctor/examination/vitals.js';
 import type { TimeRange } from '../tools/doctor/slowness-facts.js';
 import { type Source, withSource } from '../tools/sources/open/open-source.js';
 
@@ -160,11 +161,11 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     const { environment } = this.terminal;
     const prefix = argumentBytes(key);
     const progress = new ReadProgress();
-    const keys = await this.reading('opening', () =>
-      opened.keys({ scope: prefixRange(prefix), onProgress: progress.update }),
-    );
+    const openKeys = () => opened.keys({ scope: prefixRange(prefix), onProgress: progress.update });
+    const keys = await this.reading('opening', openKeys);
     const source = new ShownSource({
       keys,
+      reopen: keys.kind === 'cluster' ? openKeys : undefined,
       prefix: keyText(prefix),
       separator: keyText(argumentBytes(flags.separator)),
       decoding: await decodeOptions(flags),
@@ -180,11 +181,13 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       return timeline === undefined ? source.timelineFlags : [`--timeline=${timeline}`];
     };
     const takeBack = takeBackCommands(shown, kind, { flags, environment, timelineFlags });
-    const examine = async (): Promise<Health> => {
+    const cluster = await session.atEndpoints(endpoints);
+    const connection = { session, flagNames: given, guesses: [] };
+    const examine = (known: Known) => {
       // The clients of one examination are closed after it.
-      const own = (await session.atEndpoints(endpoints)).another();
-      const connection = { session, flagNames: given, guesses: [] };
-      const examination = await examineSource(opened, kind, {
+      const own = cluster.another();
+      return examineSource(opened, kind, {
+        ...known,
         ...connectionOptions(connection, [], this.terminal, own),
         endpoints,
         past,
@@ -192,12 +195,29 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
         walDirectory: flags['wal-dir'],
         onProgress: progress.update,
       }).finally(() => own.close());
-      return healthOfSource(examination);
     };
-    const parts = { source, opened, kind, notices, progress, takeBack, examine };
-    const routes = routesOf({ ...parts, failureOf: describe });
-    const server = await servePage({ port: Number(flags.port), routes, failureOf: describe });
-    await this.#serveUntilInterrupted(server, view, keys.name);
+    const vitals =
+      kind !== 'cluster'
+        ? undefined
+        : new Vitals({
+            endpoints,
+            access: connectionOptions(connection, [], this.terminal, cluster).access,
+            connect(endpoint) {
+              const own = cluster.another();
+              return { client: own.client([endpoint]), close: () => own.close() };
+            },
+            onReplaced: () => source.noteReplaced(),
+          });
+    try {
+      await vitals?.start();
+      const examiner = new Examiner(examine, source, vitals);
+      const parts = { source, opened, kind, notices, progress, takeBack, examiner, vitals };
+      const routes = routesOf({ ...parts, failureOf: describe });
+      const server = await servePage({ port: Number(flags.port), routes, failureOf: describe });
+      await this.#serveUntilInterrupted(server, view, keys.name);
+    } finally {
+      vitals?.close();
+    }
   }
 
   async #readLogs(

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import type { Figure } from '../../bench/figures/results.js';
+import { hasChromium } from '../support/browser.js';
 import { hasRealEtcd } from '../support/real-etcd.js';
 import { REAL_ETCD } from '../support/real-programs.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -33,6 +34,19 @@ describe.skipIf(!hasRealEtcd)('npm run bench', () => {
     const rows = figures.filter(({ unit }) => unit === 'snapshots');
     expect(rows.map(({ title }) => title)).toEqual(['etcdctl snapshot save', 'diff --rev']);
     for (const { title, values } of rows) expect(values.ours, title).toBeGreaterThan(0);
+  });
+
+  test.skipIf(!hasChromium)('measures what an open page costs etcd', async () => {
+    const directory = await tempDir();
+    const json = join(directory, 'figures.json');
+    const args = ['--only=open-page', '--megabytes=2', '--minutes=0.1', '--runs=1', '--json', json];
+    execFileSync(process.execPath, [RUN, ...args, '--etcd', REAL_ETCD, '--dir', directory], {
+      stdio: 'pipe',
+    });
+    const { figures }: { figures: Figure[] } = JSON.parse(readFileSync(json, 'utf8'));
+    const [snapshot, page] = figures.filter(({ unit }) => unit === 'MB');
+    expect(snapshot?.values.ours).toBeGreaterThan(1);
+    expect(page?.values.ours).toBeGreaterThan(0);
   });
 
   test('gets the same answers from a snapshot as from etcd, and keeps the data if asked', async () => {

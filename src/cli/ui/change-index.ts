@@ -8,6 +8,7 @@ import type { WindowMemory } from '../../tools/write/actions/window-reader.js';
 import { type CountedPast, countPast } from './counted-past.js';
 import type { IndexedChange } from './indexed-change.js';
 import type { Span } from './page/api.js';
+import { Witnesses } from './witnesses.js';
 
 /**
  * The number of changes that are remembered of one span. If it has more, the newest are kept. Each
@@ -55,6 +56,9 @@ interface Window {
 export class ChangeIndex {
   /** For the search for whole actions, which a live view repeats. These changes have their values. */
   searched: WindowMemory = { spans: [] };
+  readonly witnesses = new Witnesses();
+  /** The newest revision that has been read. */
+  lastRevision = 0;
   readonly #source: Pick<KeySource, 'changes'>;
   readonly #registry = new RegistryKeys();
   /** Most recently used first. */
@@ -259,6 +263,7 @@ export class ChangeIndex {
     const request = { range, from: window.to + 1, to, acceptsLoss: true };
     for await (const batch of this.#source.changes(request)) {
       if (isNew) signal.throwIfAborted();
+      this.witnesses.add(batch);
       for (const { isDelete, keyValue, time } of batch) {
         const key = keyText(keyValue.key);
         this.#registry.learn(key);
@@ -269,5 +274,6 @@ export class ChangeIndex {
       }
     }
     window.to = to;
+    this.lastRevision = Math.max(this.lastRevision, to);
   }
 }

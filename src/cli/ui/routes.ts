@@ -1,4 +1,5 @@
 import { isEtcdError } from '../../protocol/proto/errors.js';
+import type { Vitals } from '../../tools/doctor/examination/vitals.js';
 import { obstaclesOf } from '../../tools/sources/abilities.js';
 import { Completeness } from '../../tools/sources/completeness.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
@@ -6,9 +7,11 @@ import { callFailure, type Session } from '../connection/session.js';
 import { listActions } from './actions.js';
 import { activity } from './activity.js';
 import { Changes } from './changes.js';
+import type { Examiner } from './examiner.js';
 import { deletedKeys, keyState, level, search } from './keys.js';
 import type { Failure, Health, Overview } from './page/api.js';
 import type { Routes } from './page-server.js';
+import { RevisionsPoll } from './revisions-poll.js';
 import { compactedError, type ShownSource } from './shown-source.js';
 import { SpaceMeter } from './space.js';
 import type { TakeBackCommands } from './take-back.js';
@@ -42,7 +45,9 @@ interface RouteOptions {
   readonly notices: readonly string[];
   readonly progress: ReadProgress;
   readonly takeBack: TakeBackCommands;
-  readonly examine: () => Promise<Health>;
+  readonly examiner: Examiner;
+  /** Undefined unless the source is a cluster. */
+  readonly vitals?: Vitals | undefined;
   readonly failureOf: (error: unknown) => Promise<Failure>;
 }
 
@@ -50,9 +55,9 @@ export function routesOf(options: RouteOptions): Routes {
   const { source, opened, progress } = options;
   const changes = new Changes(source, options.takeBack);
   const meter = new SpaceMeter(source, opened, progress.update);
-  let examining: Promise<Health> | undefined;
+  const poll = new RevisionsPoll(options);
   return {
-    overview: () => overviewOf(options),
+    overview: async ({ view }) => overviewOf(options, await poll.read(view)),
     activity: (query, signal) => activity(source, changes, query, signal),
     actions: (query, signal) => listActions(source, changes, options.takeBack, query, signal),
     changes: (query, signal) => changes.list(query, signal),
@@ -67,12 +72,7 @@ export function routesOf(options: RouteOptions): Routes {
     search: (query, signal) => search(source, query, signal),
     value: (query) => keyState(source, query),
     space: (query, signal) => meter.space(query, signal),
-    health: () => {
-      examining ??= options.examine().finally(() => {
-        examining = undefined;
-      });
-      return examining;
-    },
+    health: (_, signal) => options.examiner.health(signal),
   };
 }
 
@@ -86,6 +86,7 @@ export function routesOfLogs(name: string, examine: () => Promise<Health>): Part
     showsSecrets: false,
     history: 0,
     storage: '',
+    condition: '',
     revisions: undefined,
     mayHaveOlder: false,
     failure: undefined,
@@ -109,14 +110,13 @@ export async function failureOf(error: unknown, session: Session): Promise<Failu
  * Returns the facts at the top of the page. It also answers while the keys cannot be read, as in a
  * cluster without a leader, so that the page can still show the view Health.
  */
-async function overviewOf(options: RouteOptions): Promise<Overview> {
-  const { source, kind, notices, progress, failureOf } = options;
+function overviewOf(
+  options: RouteOptions,
+  { revisions, failure }: Pick<Overview, 'revisions' | 'failure'>,
+): Overview {
+  const { source, kind, notices, progress, examiner, vitals } = options;
   const { keys, prefix, separator, decoding } = source;
-  const [revisions, failure] = await source.revisions().then(
-    (found) => [found, undefined] as const,
-    async (error: unknown) => [undefined, await failureOf(error)] as const,
-  );
-  if (revisions !== undefined && source.timesVersion > 0) void source.readTimes();
+  if (revisions !== undefined) source.catchUpTimes();
   // This does not wait for the check of a file's hash. The page asks again and again, and gets the
   // result later.
   const completeness = new Completeness([...keys.shortfalls(), ...obstaclesOf(keys)]);
@@ -127,7 +127,8 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
     separator,
     showsSecrets: decoding.showSecrets === true,
     history: source.history,
-    storage: '',
+    storage: vitals?.storage ?? '',
+    condition: examiner.condition,
     revisions,
     mayHaveOlder: source.mayHaveOlder,
     failure,

@@ -4,7 +4,14 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { pause } from '../../base/platform/time/pause.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
-import { isExtensible, isJoined, originsOf, partsIn } from '../../tools/sources/abilities.js';
+import {
+  isExtensible,
+  isJoined,
+  originsOf,
+  partsIn,
+  sourceAt,
+} from '../../tools/sources/abilities.js';
+import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import { GapError, gapAround, gapsIn } from '../../tools/sources/gaps.js';
 import { timelineFlags } from '../../tools/sources/restores.js';
 import {
@@ -52,9 +59,16 @@ const MOMENT_MILLIS = 10_000;
  * read first, to estimate how many revisions fit into the last two limits.
  */
 const FIRST_VIEW = { probed: 10, revisions: 2000, changes: 10_000, bytes: 16 * 1024 * 1024 };
+/**
+ * An open page asks more often than this. In a longer pause a restore may go unnoticed, because a
+ * proxy keeps the connection.
+ */
+const UNWATCHED_MILLIS = 5000;
 
 interface ShownSourceOptions {
   readonly keys: KeySource;
+  /** Opens a cluster's keys anew after a restore, because a source has caches of its own. */
+  readonly reopen?: (() => Promise<KeySource>) | undefined;
   /** Only the keys with this prefix are read. */
   readonly prefix: KeyText;
   readonly separator: KeyText;
@@ -77,11 +91,12 @@ interface TimesReading {
  * request, such as `from=2h`, into revisions.
  */
 export class ShownSource {
-  readonly keys: KeySource;
+  /** It is replaced together with the history, as is {@link index}. */
+  keys: KeySource;
   readonly prefix: KeyText;
   readonly separator: KeyText;
   readonly decoding: DecodeOptions;
-  readonly index: ChangeIndex;
+  index: ChangeIndex;
   /** Rises when the history is replaced. What is cached of the source belongs to one value of it. */
   history = 0;
   /** Undefined until it has been read. */
@@ -92,7 +107,14 @@ export class ShownSource {
   originsFailure: string | undefined;
   /** Ties the commands on the page to the timeline that it shows. It is read with the times. */
   timelineFlags: readonly string[] = [];
+  readonly #reopen: ShownSourceOptions['reopen'];
   #current = 0;
+  #isReplaced = false;
+  #connections = 0;
+  /** When the revisions were last read. Undefined after a failure. */
+  #seenAt: number | undefined;
+  /** Whether a view has been drawn with times that were older than its revisions. */
+  #owesTimes = false;
   /**
    * The gaps that the source has last reported, as JSON. When they change, {@link index} is
    * emptied.
@@ -111,7 +133,8 @@ export class ShownSource {
   #firstRevision: Promise<number> | undefined;
   #origins: Promise<ReadonlyMap<number, RequestOrigin>> | undefined;
 
-  constructor({ keys, prefix, separator, decoding }: ShownSourceOptions) {
+  constructor({ keys, reopen, prefix, separator, decoding }: ShownSourceOptions) {
+    this.#reopen = reopen;
     this.keys = keys;
     this.prefix = prefix;
     this.separator = separator;
@@ -131,20 +154,66 @@ export class ShownSource {
     return this.#revisions.answer;
   }
 
+  /** Call it if something else shows that the history has been replaced. */
+  noteReplaced(): void {
+    this.#isReplaced = true;
+  }
+
   async #readRevisions(): Promise<SourceRevisions> {
-    const revisions = await this.keys.revisions();
-    if (revisions.current < this.#current) {
-      // The cluster has been restored.
-      this.history++;
-      this.timelineFlags = [];
-      this.index.forget();
-      this.chronology = this.#times = this.#near = this.#shown = this.#firstRevision = undefined;
+    const wasAway = nodeClock.monotonicMillis() - (this.#seenAt ?? -Infinity) > UNWATCHED_MILLIS;
+    this.#seenAt = undefined;
+    if (this.#isReplaced) await this.#replaceHistory();
+    let revisions = await this.keys.revisions();
+    if (revisions.current < this.#current || !(await this.#reviewChanges(wasAway))) {
+      await this.#replaceHistory();
+      revisions = await this.keys.revisions();
     }
+    this.#seenAt = nodeClock.monotonicMillis();
     const gaps = JSON.stringify(revisions.gaps ?? []);
     if (gaps !== this.#gaps) this.index.forget();
     this.index.forgetUpTo(revisions.compacted);
     [this.#current, this.#gaps] = [revisions.current, gaps];
     return revisions;
+  }
+
+  /**
+   * Returns false if a cluster contradicts the changes that have been read from it. If there is
+   * only an occasion for a restore, such as a restart, they are dropped, and so read again.
+   */
+  async #reviewChanges(wasAway: boolean): Promise<boolean> {
+    const cluster = this.keys.kind === 'cluster' && (await sourceAt(this.keys, undefined));
+    if (!(cluster instanceof ClusterSource)) return true;
+    const { witnesses, lastRevision } = this.index;
+    const { connections } = cluster;
+    const hasReconnected = connections !== this.#connections;
+    const shared = await witnesses.sharedRevision(cluster, wasAway || hasReconnected);
+    this.#connections = connections;
+    if (shared === undefined) return false;
+    if (lastRevision > 0 && (hasReconnected || (wasAway && shared < lastRevision))) {
+      this.#forgetChanges();
+      this.timesVersion++;
+    }
+    return true;
+  }
+
+  async #replaceHistory(): Promise<void> {
+    const old = this.keys;
+    this.#isReplaced = true;
+    this.keys = (await this.#reopen?.()) ?? old;
+    this.#isReplaced = false;
+    this.history++;
+    this.#current = 0;
+    this.#reached = Number.POSITIVE_INFINITY;
+    this.timelineFlags = [];
+    this.#shown = this.#firstRevision = this.#origins = this.originsFailure = undefined;
+    this.#forgetChanges();
+    if (old !== this.keys) await old.close();
+  }
+
+  /** The index is not emptied but replaced, so that reads under way cannot fill it again. */
+  #forgetChanges(): void {
+    this.index = new ChangeIndex(this.keys);
+    this.chronology = this.#times = this.#near = undefined;
   }
 
   /** Whether backups or a log that have not been opened yet may have older changes. */
@@ -197,15 +266,22 @@ export class ShownSource {
     const isDone = last?.revision === this.#current && this.timesFailure === undefined;
     const shown = this.#shown;
     const lacksShown = last?.shown !== shown && Number.isFinite(last?.dueAt);
-    if (last !== undefined && !lacksShown && (isDone || started < last.dueAt)) return last.reading;
+    const rests = last !== undefined && !lacksShown && (isDone || started < last.dueAt);
+    this.#owesTimes = rests && (!isDone || last.shown !== shown);
+    if (rests) return last.reading;
+    const { keys, index, decoding } = this;
     const read = async (): Promise<void> => {
       try {
         const revisions = shown ?? { from: this.#current, to: this.#current };
-        this.chronology = await readChronology(this.keys, { decoding: this.decoding, revisions });
-        this.#clockOffset = this.chronology.clockOffsetMillis;
-        this.timelineFlags = await timelineFlags(this.keys);
+        const chronology = await readChronology(keys, { decoding, revisions });
+        const flags = await timelineFlags(keys);
+        if (index !== this.index) return;
+        this.chronology = chronology;
+        this.#clockOffset = chronology.clockOffsetMillis;
+        this.timelineFlags = flags;
         this.timesFailure = undefined;
       } catch (error) {
+        if (index !== this.index) return;
         this.timesFailure = `Times may be missing: ${errorMessage(error)}`;
       }
       this.timesVersion++;
@@ -219,6 +295,11 @@ export class ShownSource {
     };
     this.#times = times;
     return times.reading;
+  }
+
+  /** Reads the times that a view has had to do without. Other views, such as Health, cause none. */
+  catchUpTimes(): void {
+    if (this.#owesTimes) void this.readTimes();
   }
 
   /**

@@ -42,6 +42,7 @@ export interface Http2TransportOptions extends ConnectionOptions {
  * process busy.
  */
 export class Http2Transport implements ClientTransport {
+  connectionsMade = 0;
   readonly #options: Http2TransportOptions;
   #slots: readonly EndpointSlot[];
   /** Endpoints that were removed while calls to them were open. */
@@ -51,7 +52,13 @@ export class Http2Transport implements ClientTransport {
   #hasClosed = false;
 
   constructor(endpoints: readonly Endpoint[], options: Http2TransportOptions) {
-    this.#options = options;
+    this.#options = {
+      ...options,
+      onConnectionChange: (change) => {
+        if (change.state === 'READY') this.connectionsMade++;
+        options.onConnectionChange?.(change);
+      },
+    };
     this.#slots = endpoints.map((endpoint) => this.#newSlot(endpoint));
   }
 

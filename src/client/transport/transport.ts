@@ -47,6 +47,8 @@ export interface ClientTransport {
   readonly closed: boolean;
   /** Number of endpoints. */
   readonly endpointCount: number;
+  /** How many connections have been made. While this stays the same, no server has restarted. */
+  readonly connectionsMade?: number;
   /** A larger request is refused before it is sent. */
   readonly maxSendBytes: number;
   /**

@@ -84,6 +84,11 @@ export class ClusterSource implements CountingSource, RunningSource {
     this.#past = new PastReader(this.#access);
   }
 
+  /** See `ClientTransport.connectionsMade`. */
+  get connections(): number {
+    return this.#client.caller.transport.connectionsMade ?? 0;
+  }
+
   async revisions(): Promise<SourceRevisions> {
     const probe = { key: this.#scope.key, limit: 1, keysOnly: true };
     const { header } = await this.#client.kv.range(probe, this.#callOptions());

@@ -1,4 +1,5 @@
 import { onTestFinished } from 'vitest';
+import { Examiner } from '../../../src/cli/ui/examiner.js';
 import { ReadProgress, routesOf } from '../../../src/cli/ui/routes.js';
 import { ShownSource } from '../../../src/cli/ui/shown-source.js';
 import { inCluster } from '../../../src/cli/ui/take-back.js';
@@ -26,7 +27,9 @@ export async function openPage(
     notices: [],
     progress: new ReadProgress(),
     takeBack: inCluster({ program: ['etcdkit'], connection: [] }, []),
-    examine: () => Promise.reject(new Error('health is not a part of the history')),
+    examiner: new Examiner(() => Promise.reject(new Error('health is not a part of the history')), {
+      history: 0,
+    }),
     failureOf: (error) => Promise.reject(error),
   });
   return (path, query = {}) => routes[path](query, new AbortController().signal);

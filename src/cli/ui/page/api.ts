@@ -46,6 +46,11 @@ export interface Overview {
   readonly history: number;
   /** A text that changes with the sizes of a cluster's databases, which a defrag changes too. */
   readonly storage: string;
+  /**
+   * A text that changes when a cluster is to be examined again: with its members, its leader and
+   * its alarms, and every few minutes.
+   */
+  readonly condition: string;
   /** Undefined if the keys cannot be read now. */
   readonly revisions: { readonly current: number; readonly compacted: number } | undefined;
   /**
@@ -404,6 +409,8 @@ export interface SlowRequests {
 }
 
 export interface Health {
+  /** When the members' hashes were compared, if that was in an earlier examination. */
+  readonly hashedAt?: number;
   /** Undefined unless a member answers. */
   readonly checks?: readonly {
     readonly name: string;

@@ -1,14 +1,16 @@
 import type { Health, Member } from './api.js';
 import { FindingItem } from './finding.js';
 import { Incidents } from './incidents.js';
-import { Loaded, Notes } from './parts.js';
+import { Loaded, Notes, useNow } from './parts.js';
 import type { ViewProps } from './route.js';
-import { bytesText, printable } from './text.js';
+import { ageText, bytesText, clockText, printable } from './text.js';
 import { useAnswer } from './use-answer.js';
 
 /** The Health view of `etcdkit ui`: the findings and incidents of `doctor`, and the members. */
 export function HealthView({ overview, query }: ViewProps) {
-  const answer = useAnswer('health', {}, { cost: 'dear' });
+  // A write changes nothing about a cluster's health. In files, it is the only sign of a change.
+  const isPast = overview.kind === 'cluster';
+  const answer = useAnswer('health', {}, { cost: 'dear', isPast, version: overview.condition });
   return (
     <Loaded answer={answer} waiting="Examining…">
       {(health) => (
@@ -16,9 +18,10 @@ export function HealthView({ overview, query }: ViewProps) {
           <section class="card" aria-labelledby="findings">
             <div class="bar">
               <h2 id="findings">Findings</h2>
+              {overview.kind !== 'logs' && <Examined at={answer.askedAt} />}
               {overview.kind !== 'logs' && (
                 <button type="button" onClick={answer.refresh}>
-                  Examine again
+                  {answer.isAsking ? 'Examining…' : 'Examine again'}
                 </button>
               )}
             </div>
@@ -35,6 +38,12 @@ export function HealthView({ overview, query }: ViewProps) {
                 <h2 id="checks">Checks</h2>
               </div>
               <Checks checks={health.checks} />
+              {health.hashedAt !== undefined && (
+                <p class="note">
+                  The hashes are those of {clockText(health.hashedAt)}. “Examine again” compares new
+                  ones.
+                </p>
+              )}
             </section>
           )}
           {health.backups && (
@@ -58,6 +67,10 @@ export function HealthView({ overview, query }: ViewProps) {
       )}
     </Loaded>
   );
+}
+
+function Examined({ at = 0 }: { readonly at: number | undefined }) {
+  return <span class="note">examined {ageText(useNow() - at)} ago</span>;
 }
 
 const CHECK_BADGES = {

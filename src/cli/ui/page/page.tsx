@@ -39,7 +39,7 @@ function Page() {
   const { view, query } = useRoute();
   const [isPaused, setPaused] = useState(false);
   const [stalePanes, countStale] = useReducer((count: number, added: number) => count + added, 0);
-  const { answer, poll } = usePoll(isPaused, countStale);
+  const { answer, poll } = usePoll(view, isPaused, countStale);
   const { data: overview } = answer;
   const views = overview?.kind === 'logs' ? [HEALTH_VIEW] : VIEWS;
   const [shown, title, View] = views.find(([path]) => path === view) ?? views[0] ?? FIRST_VIEW;

@@ -28,7 +28,7 @@ const POLL_MILLIS = 2000;
 const PACED_SHARE = 0.05;
 /** A paced answer that took longer than this counts as dear. */
 const DEAR_MILLIS = 5000;
-/** The longest pause after a failure, unless the answer is dear. */
+/** Each failure in a row doubles the pause. This is the longest, unless the answer is dear. */
 const MAX_RETRY_MILLIS = 30_000;
 /** An answer that renews itself may lag by this much before it counts as outdated. */
 export const LAG_MILLIS = 2.5 * POLL_MILLIS;
@@ -96,6 +96,8 @@ export const queryClient = new QueryClient({
 interface Outcome<Data> extends Pick<Answer<Data>, 'data' | 'failure' | 'askedAt'> {
   /** Whether the request itself is wrong, so that only another state can help. */
   readonly isRefused?: boolean;
+  /** How many requests in a row have failed. */
+  readonly failures: number;
   readonly startedAt: number;
   readonly endedAt: number;
 }
@@ -115,16 +117,21 @@ async function ask<Data>(
   const outcome = await fetch(url, { signal })
     .then(read)
     .catch(() => failed(STOPPED));
-  return { ...outcome, startedAt, endedAt: Date.now() };
+  const failures = 'failure' in outcome ? (last?.failures ?? 0) + 1 : 0;
+  return { ...outcome, failures, startedAt, endedAt: Date.now() };
 }
 
 /** Polls the overview. The page passes `poll` on to the panes in {@link PollContext}. */
-export function usePoll(isPaused: boolean, countStale: Poll['countStale']) {
+export function usePoll(view: string, isPaused: boolean, countStale: Poll['countStale']) {
   type Polled = Outcome<Overview>;
   const { data, isFetching, refetch } = useQuery<Polled>({
     queryKey: ['overview'],
     queryFn: ({ queryKey, signal }) =>
-      ask('api/overview', signal, queryClient.getQueryData<Polled>(queryKey)),
+      ask(
+        `api/overview?${formatQuery({ view })}`,
+        signal,
+        queryClient.getQueryData<Polled>(queryKey),
+      ),
     enabled: !isPaused,
     refetchInterval: POLL_MILLIS,
     refetchOnWindowFocus: true,
@@ -183,7 +190,8 @@ export function useAnswer<Path extends keyof Answers>(
     const waited = polledAt - last.endedAt;
     if (last.failure && !last.isRefused) {
       const isBack = isReadable && failedAt >= last.startedAt;
-      return isBack || waited > Math.min(took / PACED_SHARE, isDear ? Infinity : MAX_RETRY_MILLIS);
+      const pause = Math.max(took / PACED_SHARE, POLL_MILLIS / 2) * 2 ** (last.failures - 1);
+      return isBack || waited > Math.min(pause, isDear ? Infinity : MAX_RETRY_MILLIS);
     }
     if (isKept) return waited > 0;
     if (!isBehind || !isReadable || isDear) return false;

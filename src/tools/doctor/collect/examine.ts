@@ -52,6 +52,10 @@ export interface ExamineOptions extends ExaminedLogs {
   readonly atRest?: AtRestConfig | undefined;
   readonly skipped?: readonly CheckName[];
   readonly largeHashes?: LargeHashes;
+  /** The members that the endpoints have listed earlier; used if none of them lists any now. */
+  readonly knownMembers?: Facts['members'] | undefined;
+  /** The hashes of an earlier examination. If they are given, the members compute none. */
+  readonly knownHashes?: Facts['hashes'];
   /** What could not be examined so far. */
   readonly omissions?: Omissions;
 }
@@ -60,7 +64,8 @@ export interface ExamineOptions extends ExaminedLogs {
 export async function examine(options: ExamineOptions): Promise<Facts> {
   const { endpoints, directories, connectionFlags, access } = options;
   const { settings = [], logs, slowness, omissions = new Omissions() } = options;
-  const formerMembers = newestMembers(directories.filter(({ members }) => members.length > 1));
+  const stored = newestMembers(directories.filter(({ members }) => members.length > 1));
+  const formerMembers = options.knownMembers ?? stored;
   const survey = new PortSurvey({
     timeoutMillis: access.connectMillis,
     environment: access.environment,
@@ -119,7 +124,9 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
   omitUnreachable(facts, omissions);
   if (client === undefined || status === undefined)
     return { ...facts, ...(await examineLogin(facts, undefined, access)) };
-  const hashes = await compareKeys(voters, facts, access, options.largeHashes);
+  const hashes = options.knownHashes
+    ? { hashes: options.knownHashes }
+    : await compareKeys(voters, facts, access, options.largeHashes);
   const samples = await sampleKeys(facts, { client, status, access, omissions });
   const leases = await sampleLeases(client, access, omissions);
   const all = { ...facts, ...hashes, ...samples, ...(leases && { leases }) };

@@ -225,11 +225,7 @@ async function askMember(
   { id, name, clientUrls }: MemberFacts,
   { endpoints, access, survey, omissions }: Search,
 ): Promise<readonly ExaminedServer[]> {
-  const isPlain = (url: string) => url.startsWith('http://');
-  const isSecure = (url: string) => url.startsWith('https://') || (access.tls && !isPlain(url));
-  // If the user connects only with TLS, do not send the password to an advertised http:// URL.
-  const wantsTls = access.hasLogin && endpoints.length > 0 && endpoints.every(isSecure);
-  const urls = wantsTls ? clientUrls.filter((url) => !isPlain(url)) : clientUrls;
+  const urls = safeUrls(clientUrls, endpoints, access);
   if (urls.length === 0 && clientUrls.length > 0) {
     omissions.add(`${name} at ${clientUrls.join(', ')}: it would get the login without TLS`);
   }
@@ -237,6 +233,18 @@ async function askMember(
   const servers = await Promise.all(asked);
   const answering = servers.filter(({ status }) => status?.memberId === id);
   return [...answering, ...servers].slice(0, 1);
+}
+
+/** If the user connects only with TLS, the password must not go to an advertised http:// URL. */
+export function safeUrls(
+  clientUrls: readonly string[],
+  endpoints: readonly string[],
+  access: Pick<ClusterAccess, 'hasLogin' | 'tls'>,
+): readonly string[] {
+  const isPlain = (url: string) => url.startsWith('http://');
+  const isSecure = (url: string) => url.startsWith('https://') || (access.tls && !isPlain(url));
+  const wantsTls = access.hasLogin && endpoints.length > 0 && endpoints.every(isSecure);
+  return wantsTls ? clientUrls.filter((url) => !isPlain(url)) : clientUrls;
 }
 
 /**
