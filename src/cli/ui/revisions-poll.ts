@@ -6,8 +6,8 @@ import type { ShownSource } from './shown-source.js';
 
 /** While only Health is shown and the members report nothing new, a read is tried this often. */
 const QUIET_MILLIS = 10_000;
-/** How long a poll waits for a read if no named member has just told that it has a leader. */
-const DOUBTFUL_MILLIS = 1000;
+/** While a poll waits for a read, the members are asked this often whether it can succeed. */
+const DOUBT_MILLIS = 1000;
 
 type Polled = Pick<Overview, 'revisions' | 'failure'>;
 
@@ -31,28 +31,34 @@ export class RevisionsPoll {
 
   async read(view: string | undefined): Promise<Polled> {
     const { vitals } = this.#options;
-    await vitals?.read();
-    const current = vitals?.revision;
-    if (vitals !== undefined && current === undefined) return this.#readBriefly();
+    if (vitals === undefined) return this.#readRevisions();
+    await vitals.read();
+    const current = vitals.revision;
     // A read takes several requests. Health shows no keys and is left open for long, so it mostly
     // makes do with the members' status.
     const { revisions, at = 0, changes } = this.#last ?? {};
-    const isQuiet = changes === vitals?.changes && nodeClock.monotonicMillis() < at + QUIET_MILLIS;
+    const isQuiet = changes === vitals.changes && nodeClock.monotonicMillis() < at + QUIET_MILLIS;
     if (view === 'health' && isQuiet && revisions && current && current >= revisions.current)
       return { revisions: { ...revisions, current }, failure: undefined };
-    return this.#readRevisions();
+    return this.#readUnlessCutOff(vitals);
   }
 
-  /** The read will probably wait for its timeout, and the page must hear of the trouble sooner. */
-  async #readBriefly(): Promise<Polled> {
+  /** A hopeless read waits for its timeout, and the page must hear of the trouble sooner. */
+  async #readUnlessCutOff(vitals: Vitals): Promise<Polled> {
+    const reading = this.#readRevisions();
     const waiting = new AbortController();
-    const polled = await Promise.race([
-      this.#readRevisions(),
-      pause(DOUBTFUL_MILLIS, { clock: nodeClock, signal: waiting.signal }),
-    ]);
-    waiting.abort();
+    try {
+      do {
+        const paused = pause(DOUBT_MILLIS, { clock: nodeClock, signal: waiting.signal });
+        const polled = await Promise.race([reading, paused]);
+        if (polled) return polled;
+        await vitals.read();
+      } while (!vitals.isCutOff);
+    } finally {
+      waiting.abort();
+    }
     const message = `${this.#options.source.keys.name} has not answered yet`;
-    return polled ?? { revisions: undefined, failure: this.#last?.failure ?? { message } };
+    return { revisions: undefined, failure: this.#last?.failure ?? { message } };
   }
 
   #readRevisions(): Promise<Polled> {

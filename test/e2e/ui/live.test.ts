@@ -168,7 +168,7 @@ describe.skipIf(!hasChromium || !hasRealEtcd)('an open page beside a real etcd',
     (await restore()).ctl(['put', '/new', '1']);
     await expect.poll(keys).toEqual(['/new', '/kept']);
     expect(await ui.ask('overview')).toMatchObject({ history: 1, missing: [] });
-    expect(await ui.stop()).toMatchObject({ code: 0 });
+    expect((await ui.stop()).exitCode).toBe(0);
   });
 
   it('brings its panes back after a restart, which it does not take for a restore', async () => {

@@ -2,6 +2,7 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { pause } from '../../../base/platform/time/pause.js';
 import type { Client } from '../../../client/client.js';
 import { isAmong } from '../../../client/endpoint.js';
+import { isUnanswered } from '../../../client/unanswered.js';
 import { formatId } from '../../../member/membership/member.js';
 import type { StatusResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { ClusterAccess } from '../collect/examined-server.js';
@@ -37,6 +38,8 @@ interface Watched {
   /** Undefined if the last request failed. */
   status: StatusResponse | undefined;
   lastStatus: StatusResponse | undefined;
+  /** Whether the member answers, but does not tell this user its status. */
+  refuses?: boolean;
 }
 
 /**
@@ -65,6 +68,12 @@ export class Vitals {
       return leader && header ? header.revision : [];
     });
     return revisions.length > 0 ? Math.max(...revisions) : undefined;
+  }
+
+  /** Whether each named endpoint is silent or has no leader, so that a read would only wait. */
+  get isCutOff(): boolean {
+    const refuses = (endpoint: string) => this.#watched.get(endpoint)?.refuses;
+    return this.revision === undefined && !this.#options.endpoints.some(refuses);
   }
 
   /** A text that changes with the sizes of the databases. */
@@ -143,7 +152,11 @@ export class Vitals {
     }
     const options = () =>
       ({ deadlineMillis: client.deadlineIn(STATUS_MILLIS), expected: 'any' }) as const;
-    const status = await client.maintenance.status(options()).catch(() => undefined);
+    const status = await client.maintenance.status(options()).catch((error: unknown) => {
+      watched.refuses = !isUnanswered(error);
+      return undefined;
+    });
+    if (status !== undefined) watched.refuses = false;
     const isNamed = endpoints.includes(address);
     if (isNamed && status && watched.lastStatus && isReplaced(watched.lastStatus, status))
       onReplaced();
