@@ -60,7 +60,7 @@ export async function openPageFigures(parts: BenchParts): Promise<Figure[]> {
     // The page comes first, so that it does not pay for collecting the garbage of the snapshots.
     const page = await whileWriting([server, twin], () => costOfPage(parts, meter));
     const snapshot = await costOfSnapshot(parts, meter);
-    const size = `${Math.round(server.databaseBytes() / 1e6)} MB`;
+    const size = `${Math.round(snapshot.sentBytes / 1e6)} MB`;
     return [
       figure(`etcd's CPU time for a snapshot of ${size}`, 's', snapshot.cpuSeconds),
       figure('  for ten minutes of Health', 's', page.cpuSeconds, snapshot.cpuSeconds),
