@@ -41,7 +41,7 @@ import { memberIdOf, parseMetrics, type Samples } from '../series/metrics.js';
 import { clientGroups } from './client-groups.js';
 import { localPort } from './client-traffic.js';
 import type { PortSurvey } from './port-survey.js';
-import { leaderlessStatus } from './status-from-metrics.js';
+import { leaderlessStatus, membersInJson } from './status-from-metrics.js';
 
 /** How to reach the servers of a cluster. */
 export interface ClusterAccess {
@@ -159,6 +159,8 @@ export class ExaminedServer {
       await Promise.all([server.sample(), server.#listMembers()]);
     }
     server.status ??= leaderlessStatus(server.newestSamples);
+    if (server.status !== undefined && server.client === undefined)
+      await server.#listWithoutLogin();
     if (server.#isOverloaded) {
       // The metrics are all that it tells, and rates need two readings.
       await new Promise<void>((resolve) => nodeClock.setTimer(OVERLOAD.windowMillis, resolve));
@@ -195,6 +197,21 @@ export class ExaminedServer {
     } catch (error) {
       this.membersError = error;
     }
+  }
+
+  /**
+   * Nobody can log in without a leader, and the metrics of etcd 3.4 do not name the members. But
+   * that release lists them for anybody.
+   */
+  async #listWithoutLogin(): Promise<void> {
+    const { tls, environment, connectMillis } = this.#access;
+    const server = { endpoint: this.endpoint, tls, environment };
+    const call = { path: '/v3/cluster/member/list', body: '{}' };
+    // Without an answer, the members are taken from the metrics.
+    const answer = await httpRequest(server, call, AbortSignal.timeout(connectMillis)).catch(
+      () => undefined,
+    );
+    if (answer?.status === 200) this.members = membersInJson(answer.body);
   }
 
   /**

@@ -1,8 +1,11 @@
 /**
- * Derives a member's status and the list of members from its metrics, which need no login. The
- * doctor falls back on this when the gRPC calls for them fail.
+ * Derives a member's status and the list of members from its metrics and its JSON gateway, without a
+ * login. The doctor falls back on this when the gRPC calls for them fail.
  */
 
+import { type PlainValue, parseJson } from '../../../base/plain-value.js';
+import { formatId } from '../../../member/membership/member.js';
+import { listAt, textAt, valueAt } from '../../decoding/object-fields.js';
 import type { MemberFacts, ServerStatus } from '../facts.js';
 import { labelOf, memberIdOf, type Samples, total } from '../series/metrics.js';
 
@@ -41,4 +44,18 @@ export function membersIn(samples: Samples): readonly MemberFacts[] {
   return [...new Set(own === undefined ? [] : [own, ...peers])].map((id) => {
     return { id, name: '', peerUrls: [], clientUrls: [], isLearner: false };
   });
+}
+
+/** Returns the members in an answer of the JSON gateway, or undefined if it is something else. */
+export function membersInJson(body: string): readonly MemberFacts[] | undefined {
+  const listed = listAt(parseJson(body) as PlainValue, 'members');
+  const hasId = (member: PlainValue): boolean => /^\d+$/.test(textAt(member, 'ID') ?? '');
+  if (listed.length === 0 || !listed.every(hasId)) return undefined;
+  return listed.map((member) => ({
+    id: formatId(BigInt(textAt(member, 'ID') ?? 0)),
+    name: textAt(member, 'name') ?? '',
+    peerUrls: listAt(member, 'peerURLs').map(String),
+    clientUrls: listAt(member, 'clientURLs').map(String),
+    isLearner: valueAt(member, 'isLearner') === true,
+  }));
 }

@@ -58,8 +58,9 @@ function verdictOnEndpoint(
     return rejectsDoctor(server, subject) ? noAnswer(facts, server, subject) : undefined;
   }
   if (mayBeDown(facts, server)) return undefined;
-  const hasCurrentMembers =
-    facts.members.length > 0 && (hasLeader(facts) || answering(facts).length > 0);
+  // A list that comes from metrics has no addresses, and may lack members.
+  const isListed = facts.members.some(({ clientUrls }) => clientUrls.length > 0);
+  const hasCurrentMembers = isListed && (hasLeader(facts) || answering(facts).length > 0);
   // After a TLS error some server does run there, and it may be a member under another address.
   return hasCurrentMembers && failure.layer !== 'tls'
     ? notAMember(facts, server)

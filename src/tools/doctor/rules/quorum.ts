@@ -46,7 +46,7 @@ function voting(facts: Facts) {
   const voters = membersOf(facts).filter(({ member }) => !member.isLearner);
   return {
     voters,
-    running: voters.filter(({ condition }) => condition !== 'stopped'),
+    running: voters.filter((each) => each.condition !== 'stopped' && !isFrozen(facts, each)),
     needed: Math.floor(voters.length / 2) + 1,
   };
 }
@@ -89,7 +89,9 @@ export const missingMembers: SymptomRule = (facts, causes) => {
   // How many more members may fail before the majority is lost.
   const spare = running.filter(({ member }) => !isDown(facts, member)).length - needed;
   const down = unexplained
-    .filter((each) => isDown(facts, each.member) && !leaderless.includes(each))
+    .filter(
+      (each) => (isDown(facts, each.member) || isFrozen(facts, each)) && !leaderless.includes(each),
+    )
     .map((each) =>
       each.member.isLearner ? learnerDown(facts, each) : memberDown(facts, each, spare),
     );
@@ -103,6 +105,15 @@ export const missingMembers: SymptomRule = (facts, causes) => {
 function hangs(facts: Facts, { peerUrls, server }: Subject): boolean {
   const ports = portsAt(facts, 'peer', peerUrls);
   return server === undefined && ports.length > 0 && ports.every(({ state }) => state === 'silent');
+}
+
+/** The others may keep their connections to a frozen member, so its two ports are the better witness. */
+function isFrozen(facts: Facts, subject: Subject): boolean {
+  const ports = portsAt(facts, 'client', subject.clientUrls);
+  const isBusy = facts.servers.some(
+    ({ memberId, isOverloaded }) => isOverloaded && memberId === subject.member?.id,
+  );
+  return hangs(facts, subject) && !isBusy && ports.some(({ state }) => state === 'silent');
 }
 
 /** Whether the rules for data directories already give advice for this member. */
@@ -136,6 +147,7 @@ function withoutMajority(facts: Facts, causes: readonly DraftVerdict[]): DraftVe
   const lacking = needed - running.length - (down.length - unexplained.length) - startable.length;
   const others = unexplained
     .filter((each) => !startable.includes(each))
+    .sort((a, b) => Number(isFrozen(facts, a)) - Number(isFrozen(facts, b)))
     .slice(0, Math.max(lacking, 0));
   const learners = membersOf(facts).filter(
     ({ member, condition }) => member.isLearner && condition !== 'stopped',
@@ -158,7 +170,7 @@ function withoutMajority(facts: Facts, causes: readonly DraftVerdict[]): DraftVe
         : `Too few voters are running for a quorum, so the cluster accepts no writes: ${names} ${learners.length === 1 ? 'is a learner, and has' : 'are learners, and have'} no vote`,
     evidence: [
       `${running.length} of ${voters.length} ${voters.length < facts.members.length ? 'voters' : 'members'} running; quorum needs ${needed}`,
-      ...down.map((each) => downText(facts, each)),
+      ...down.map((each) => (isFrozen(facts, each) ? hangText(each) : downText(facts, each))),
     ],
     next: [
       ...[...startable, ...others].flatMap((each) => startSteps(facts, each)),
@@ -184,6 +196,8 @@ function startSteps(facts: Facts, subject: Member): readonly Step[] {
   const step = { member: name, action: 'start' } as const;
   // The rule for damaged directories gives the advice in this case.
   if (directory !== undefined && cannotStart(facts, directory)) return [];
+  if (isFrozen(facts, subject))
+    return [{ ...startStep(subject, 'restart'), text: `If ${name} still hangs, restart it` }];
   const platform = platformOf(subject);
   if (settings !== undefined || platform !== undefined) {
     const text = `Start ${name}${platform?.kind === 'static-pod' ? `: the kubelet must run, and find ${settings?.file ?? 'its manifest'}` : ''}`;
@@ -223,7 +237,7 @@ function memberDown(facts: Facts, subject: Member, spare: number): DraftVerdict 
       'Its process may be paused, waiting for its disk, still loading a large database, or waiting for another process that has locked it. Check on its machine';
     return {
       ...verdict,
-      title: `${name} hangs: it accepts connections, but answers neither clients nor members`,
+      title: hangText(subject),
       next: [
         {
           text,
@@ -308,6 +322,10 @@ function learnerDown(facts: Facts, subject: Member): DraftVerdict {
  */
 function isUnstarted({ clientUrls, peerUrls }: MemberFacts): boolean {
   return clientUrls.length === 0 && peerUrls.length > 0;
+}
+
+function hangText({ name }: Member): string {
+  return `${name} hangs: it accepts connections, but answers neither clients nor members`;
 }
 
 function downText(facts: Facts, { name, member }: Member): string {
