@@ -120,6 +120,15 @@ describe.skipIf(!hasChromium || !hasRealEtcd)('an open page beside a real etcd',
     await dotOf(page).toBe('green');
   });
 
+  it('shows that the database is nearly full, before any alarm', async () => {
+    const etcd = await start({ flags: ['--quota-backend-bytes=10000000'] });
+    const page = await open(await uiForTest(etcd.endpoint), 'health');
+    await textOf(page, STATES).toBe('leader');
+    using client = new Client({ endpoints: etcd.endpoint });
+    for (let at = 0; at < 88; at++) await client.put(`/large/${at}`, Buffer.alloc(100_000));
+    await textOf(page, '.finding').toContain('nearly full');
+  });
+
   it('shows the changes of a restored cluster that has passed its old revision', async () => {
     const etcd = await start();
     etcd.ctl(['put', '/kept', '1']);

@@ -16,6 +16,8 @@ const WAIT_MILLIS = 500;
 /** Readings that are closer together share their requests, as those of several pages do. */
 const SHARED_MILLIS = 1000;
 const LIST_MILLIS = 10_000;
+/** The size of a database counts in steps of a factor, and not at all below some `bytes`. */
+const SIZE_STEP = { factor: 1.1, bytes: 4_000_000 };
 
 /** A client for one address, which may never come about, and the way to be rid of it. */
 interface Line {
@@ -47,7 +49,7 @@ interface Watched {
  * request for its status, and nothing is asked between readings.
  */
 export class Vitals {
-  /** Rises when a member comes or goes, and when a leader or an alarm does. */
+  /** Rises when a member comes or goes, when a leader or an alarm does, and when a file changes its size by a tenth. */
   changes = 0;
   /** As they were last listed. They stay known when the named endpoints fail. */
   members: readonly MemberFacts[] = [];
@@ -119,8 +121,9 @@ export class Vitals {
     const signs = JSON.stringify([
       this.members,
       addresses.map((address) => {
-        const { leader, raftTerm, errors, header } = this.#watched.get(address)?.status ?? {};
-        return `${header?.clusterId} ${leader} ${raftTerm} ${errors?.toSorted()}`;
+        const { status } = this.#watched.get(address) ?? {};
+        const { leader, raftTerm, errors, header } = status ?? {};
+        return `${header?.clusterId} ${leader} ${raftTerm} ${errors?.toSorted()} ${sizeStep(status)}`;
       }),
     ]);
     if (signs !== this.#signs) this.changes++;
@@ -177,6 +180,11 @@ export class Vitals {
     this.#watched.get(address)?.line?.close();
     this.#watched.delete(address);
   }
+}
+
+function sizeStep(status: StatusResponse | undefined): number {
+  const ratio = Math.max(1, Number(status?.dbSize ?? 0) / SIZE_STEP.bytes);
+  return Math.floor(Math.log(ratio) / Math.log(SIZE_STEP.factor));
 }
 
 /** A member's term never falls, unless its log has been started anew. */
