@@ -25,7 +25,7 @@ export function summaryText(summary: LeaseSummary): string {
   const table = columns(
     [
       ['LEASES', 'TTL', 'KEYS', 'GRANTED BY', 'PREFIX'],
-      ...groups.slice(0, MAX_ROWS).map(cellsOf),
+      ...groups.slice(0, MAX_ROWS).map((group) => cellsOf(group, sampled === undefined ? '' : '~')),
     ].map(row),
     { rightAligned: 3 },
   );
@@ -55,10 +55,16 @@ export function summaryJson({ leases, withoutKeys, sampled, groups }: LeaseSumma
   return `${JSON.stringify({ leases, without_keys: withoutKeys, sampled: sampled ?? null, groups: rows })}\n`;
 }
 
-function cellsOf({ leases, keys, ttl, grantor, prefix }: LeaseGroup): string[] {
+function cellsOf({ leases, keys, ttl, grantor, prefix }: LeaseGroup, mark: string): string[] {
   const who = grantor === undefined ? '(unknown)' : shownText(grantor) || '(no login)';
-  const where = keys === 0 ? '' : prefix === '' ? '(none in common)' : shownKey(keyBytes(prefix));
-  return [grouped(leases), ttlText(ttl), grouped(keys), who, where];
+  const where = keys === 0 ? '' : prefix === '' ? '(none)' : shownKey(keyBytes(prefix));
+  return [
+    mark + grouped(leases),
+    ttlText(ttl),
+    keys === 0 ? '0' : mark + grouped(keys),
+    who,
+    where,
+  ];
 }
 
 function grouped(count: number): string {

@@ -1,4 +1,5 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { requireNoShortfall } from '../../base/shortfall.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { StateCommand } from '../../cli/bases/state-command.js';
 import type { Section } from '../../cli/catalog/programs.js';
@@ -9,7 +10,7 @@ import { STORED_STATE_FLAGS } from '../../cli/sources/stored-state-flags.js';
 
 const FLAGS = {
   summary: boolFlag(
-    'count the leases by TTL, keys and prefix, and by who granted them if --from has a WAL',
+    'count the leases by TTL, keys and prefix, and by who granted them if --from has a WAL; as text or JSON',
   ),
   'audit-log': valueFlag(
     'strings',
@@ -57,9 +58,10 @@ export default class LeaseList extends StateCommand<typeof FLAGS> {
     const report = await import('../../cli/read/lease-summary.js');
     await this.withState('none', async (state, printer) => {
       const isJson = supportedFormat(printer.format, ['simple', 'json']) === 'json';
-      const summary = await summarizeLeases(state, auditLogs);
+      const { summary, shortfalls } = await summarizeLeases(state, auditLogs);
       await this.write(isJson ? report.summaryJson(summary) : report.summaryText(summary));
       if (!isJson) this.terminal.error(report.grantorsNotice(summary));
+      requireNoShortfall(shortfalls);
     });
   }
 }

@@ -191,7 +191,10 @@ describe('with a server and its files', () => {
         const { argv: rest } = findCommand(programTree('etcdkit', manifest), argv);
         const hasServer = !rest.some((word) => word.includes('default.etcd'));
         const endpoints = hasServer ? [`--endpoints=${etcd.endpoint}`] : [];
-        const { exitCode, stderr } = await runCommand(command, [...endpoints, ...rest], { stdin });
+        const { exitCode, stderr } = await runCommand(command, [...endpoints, ...rest], {
+          stdin,
+          program: 'etcdkit',
+        });
         expect(exitCode, `${example.line}: ${stderr}`).toBe(0);
       }
     }

@@ -74,6 +74,10 @@ describeReleases('a program that leaks leases', ['main'], (release) => {
     const advised = await etcdkit(verdict.next[0].command.replace(/^etcdkit /, ''));
     expect(rowsOf(advised.stdout), advised.stderr).toEqual(named);
 
+    const asAlice = access.replace('root:', 'alice:');
+    const ofAlice = JSON.parse((await etcdkit(`doctor ${asAlice} -w=json`)).stdout);
+    expect(ofAlice.verdicts, JSON.stringify(ofAlice)).toMatchObject([{ id: 'leaked-leases' }]);
+
     const snapshot = join(await tempDir(), 'snapshot.db');
     await etcdkit(`snapshot save ${snapshot} ${access}`);
     expect((await etcdkit(`lease list --summary --from=${snapshot}`)).stdout).toBe(live.stdout);

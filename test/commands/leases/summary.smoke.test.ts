@@ -1,11 +1,14 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { summaryText } from '../../../src/cli/read/lease-summary.js';
+import { etcdError } from '../../../src/protocol/proto/errors.js';
 import { startEtcd } from '../../../src/testing.js';
+import { liveState } from '../../../src/tools/read/cluster-state/cluster-state.js';
 import { summaryOf } from '../../../src/tools/read/leases/lease-groups.js';
 import { surveyCluster } from '../../../src/tools/read/leases/lease-survey.js';
+import { summarizeLeases } from '../../../src/tools/read/leases/summarize-leases.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
 import { clientOf, started } from '../../testing/support.js';
@@ -62,6 +65,25 @@ it('a sample says that it is one, and leaves out the leases that have ended', as
   expect(summaryText(summaryOf(await survey(40)))).toMatch(
     /^39 leases; 39 of them have no key\.\n/,
   );
+});
+
+it('each question has a deadline, since etcd without a leader would never answer', async () => {
+  const client = clientOf(await started(startEtcd()));
+  await client.lease.grant({ TTL: 600 });
+  const asked = vi.spyOn(client.lease, 'timeToLive');
+  await liveState(client, {}).leaseSurvey();
+  expect(asked.mock.calls).toMatchObject([[{}, { deadlineMillis: expect.any(Number) }]]);
+});
+
+it('a lease whose keys are refused counts as used, and makes the summary incomplete', async () => {
+  const client = clientOf(await started(startEtcd()));
+  await client.lease.grant({ TTL: 600 });
+  // As in etcd 3.5.9, which lists the leases for anybody.
+  vi.spyOn(client.lease, 'timeToLive').mockRejectedValueOnce(etcdError('PermissionDenied'));
+  expect(await summarizeLeases(liveState(client, {}), [])).toMatchObject({
+    summary: { leases: 1, withoutKeys: 0 },
+    shortfalls: [{ kind: 'unread' }],
+  });
 });
 
 it('files count the keys that a lease has now, and say that nobody had logged in', async () => {

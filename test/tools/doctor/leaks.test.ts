@@ -14,19 +14,35 @@ const streams = (method: string, count: number) => ({
 });
 
 describe('leases', () => {
-  function withLeases(withoutKeys: number, used: number, clients: number): Facts {
-    const alike = { ttl: { min: 60, max: 60 }, grantor: undefined };
+  function withLeases(
+    withoutKeys: number,
+    used: number,
+    clients: number,
+    ttl = 3600,
+    renewals = 0,
+  ): Facts {
+    const alike = { ttl: { min: ttl, max: ttl }, grantor: undefined };
     const groups = [
       { ...alike, leases: withoutKeys, keys: 0, prefix: '' },
       { ...alike, leases: used, keys: used, prefix: '/workers/' },
     ];
     const leases = { leases: withoutKeys + used, withoutKeys, sampled: 300, groups };
-    return cluster([server(1, { first: streams('LeaseKeepAlive', clients) })], { leases });
+    return cluster(
+      [
+        server(1, {
+          first: streams('LeaseKeepAlive', clients),
+          last: { etcd_debugging_lease_renewed_total: renewals },
+        }),
+      ],
+      { leases },
+    );
   }
 
   it.each([
     ['thousands without keys', withLeases(8000, 200, 200), ['leaked-leases']],
     ['as many clients that wait for a lock', withLeases(8000, 200, 8000), []],
+    ['short ones that end by themselves', withLeases(1500, 0, 1, 8), []],
+    ['short ones that a client keeps renewing', withLeases(8000, 0, 1, 60, 400), ['leaked-leases']],
     ['many that are in use', withLeases(30, 50_000, 1), []],
   ])('%s', (_, facts, ids) => {
     expect(idsOf(facts)).toEqual(ids);

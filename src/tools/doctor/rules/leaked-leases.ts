@@ -3,11 +3,11 @@
 import { keyBytes } from '../../../base/bytes.js';
 import { many } from '../../../base/counted.js';
 import { shownKey } from '../../../base/shown-key.js';
-import { type LeaseSummary, ttlText } from '../../read/leases/lease-groups.js';
+import { type LeaseGroup, type LeaseSummary, ttlText } from '../../read/leases/lease-groups.js';
 import { clusterCommand, fileCommand } from '../advice.js';
 import type { Facts } from '../facts.js';
 import { answering, serverName } from '../member-state.js';
-import { openStreams } from '../series/metrics.js';
+import { increase, openStreams } from '../series/metrics.js';
 import { sum } from '../series/numbers.js';
 import type { Rule, Step } from '../verdict.js';
 
@@ -17,8 +17,7 @@ export const MANY_LEASES = 1000;
 const UNUSED_SHARE = 0.1;
 /** A client that waits for a lock has a lease or two without a key, and keeps them alive. */
 const LEASES_PER_CLIENT = 10;
-/** Counters show less than a sample does, so they must show more leases. */
-const MANY_COUNTED_LEASES = 10_000;
+const SHORT_TTL_SECONDS = 60;
 
 export const leakedLeases: Rule = (facts) => {
   const evidence = facts.leases ? sampledEvidence(facts, facts.leases) : countedEvidence(facts);
@@ -36,8 +35,9 @@ function sampledEvidence(facts: Facts, summary: LeaseSummary): string[] {
     answering(facts).map(({ metrics }) => openStreams(metrics?.last ?? {}, 'LeaseKeepAlive') ?? 0),
   );
   const least = Math.max(MANY_LEASES, UNUSED_SHARE * leases, LEASES_PER_CLIENT * clients);
-  const unused = groups.find(({ keys }) => keys === 0);
-  if (withoutKeys < least || unused === undefined) return [];
+  const lasting = groups.filter((group) => group.keys === 0 && isLasting(facts, group));
+  const [unused] = lasting;
+  if (unused === undefined || sum(lasting.map((group) => group.leases)) < least) return [];
   const method = sampled === undefined ? '' : `, by a random sample of ${sampled}`;
   const ttl = ttlText(unused.ttl);
   // A client that puts its key again with each new lease still has the last one in use.
@@ -53,7 +53,18 @@ function sampledEvidence(facts: Facts, summary: LeaseSummary): string[] {
   ];
 }
 
-/** For a user who may not read the leases: they outnumber the keys, and are not renewed. */
+/** Leases with a short TTL end by themselves, unless a client keeps renewing them. */
+function isLasting(facts: Facts, { leases, ttl }: LeaseGroup): boolean {
+  if (ttl === undefined || ttl.max > SHORT_TTL_SECONDS) return true;
+  const perSecond = answering(facts).map(({ metrics }) =>
+    metrics?.seconds
+      ? increase(metrics, 'etcd_debugging_lease_renewed_total') / metrics.seconds
+      : 0,
+  );
+  return sum(perSecond) >= leases / ttl.max;
+}
+
+/** For a user who may not list the leases: they outnumber the keys, and are not renewed. */
 function countedEvidence(facts: Facts): string[] {
   // Only the leader counts renewals.
   const renewed = sum(
@@ -67,7 +78,7 @@ function countedEvidence(facts: Facts): string[] {
         etcd_debugging_mvcc_keys_total: keys = 0,
       } = server.metrics?.last ?? {};
       const open = granted - revoked;
-      if (open < MANY_COUNTED_LEASES || open < 2 * keys || renewed >= open) return [];
+      if (open < MANY_LEASES || open < 2 * keys || renewed >= open) return [];
       return `${serverName(facts, server)}: ${many(granted, 'lease')} granted and ${many(revoked, 'lease')} ended since it started, for ${many(keys, 'key')}`;
     })
     .slice(0, 1);

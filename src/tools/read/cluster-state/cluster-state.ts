@@ -3,6 +3,8 @@ import type { Client } from '../../../client/client.js';
 import type * as rpc from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { LeaseSurvey } from '../leases/lease-survey.js';
 
+/** Long enough for an election. */
+const QUESTION_MILLIS = 15_000;
 const SURVEY_LIMITS = { leases: 10_000, millis: 30_000 };
 
 export interface LeaseTimes extends Omit<rpc.LeaseTimeToLiveResponse, 'TTL' | 'grantedTTL'> {
@@ -37,7 +39,9 @@ export function liveState(client: Client, options: CallOptions): ClusterState {
     async leaseSurvey() {
       const { surveyCluster } = await import('../leases/lease-survey.js');
       const ids = (await client.lease.list(options)).leases.map(({ ID }) => ID);
-      return surveyCluster(client, ids, SURVEY_LIMITS, () => options);
+      // Without a leader, etcd would keep a question waiting for ever.
+      const limited = () => ({ ...options, deadlineMillis: client.deadlineIn(QUESTION_MILLIS) });
+      return surveyCluster(client, ids, SURVEY_LIMITS, limited);
     },
     alarms: () => client.maintenance.alarmList(options),
     authStatus: () => client.auth.status(options),

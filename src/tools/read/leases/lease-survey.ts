@@ -5,6 +5,7 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { sleep } from '../../../base/platform/time/real-timers.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
+import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { directoryOf } from '../list-level.js';
 
 /* Finds out the TTL and the keys of many leases. A cluster tells these for only one lease at a time. */
@@ -20,6 +21,9 @@ export interface AttachedKeys {
 
 export const NO_KEYS: AttachedKeys = { keys: 0, directory: '' };
 
+/** Only a lease that has a key can be refused for it. */
+const UNREAD_KEYS: AttachedKeys = { keys: 1, directory: '' };
+
 export interface SurveyedLease extends AttachedKeys {
   readonly id: bigint;
   /** As granted. Null if backups lack it. */
@@ -32,6 +36,8 @@ export interface LeaseSurvey {
   readonly leases: readonly SurveyedLease[];
   /** How many leases each of these stands for: 1, unless they are a random sample. */
   readonly weight: number;
+  /** How many of them have keys that the user may not read. Each counts as having one. */
+  readonly unread?: number;
 }
 
 /** A survey of a cluster ends at the first of these, and is then a sample. */
@@ -50,7 +56,7 @@ export function sharedDirectory(one: KeyText, other: KeyText): KeyText {
 
 /**
  * Asks a cluster about leases in a random order, at most a thousand a second.
- * @throws RpcError, also if the user may not read the keys of a lease
+ * @throws RpcError
  */
 export async function surveyCluster(
   client: Client,
@@ -61,11 +67,19 @@ export async function surveyCluster(
   const deadline = nodeClock.monotonicMillis() + limits.millis;
   const unasked = [...ids];
   const leases: SurveyedLease[] = [];
+  let unread = 0;
   const ask = async (id: bigint): Promise<void> => {
-    const answer = await client.lease.timeToLive({ ID: id, keys: true }, callOptions());
+    const timeToLive = (keys: boolean) => client.lease.timeToLive({ ID: id, keys }, callOptions());
+    const withKeys = await timeToLive(true).catch((error: unknown) => {
+      if (!isEtcdError(error, 'PermissionDenied')) throw error;
+    });
+    const answer = withKeys ?? (await timeToLive(false));
     // It has ended since the list was made.
     if (answer.grantedTTL === 0) return;
-    const attached = answer.keys.map((key) => keyText(key)).reduce(withKey, NO_KEYS);
+    if (!withKeys) unread++;
+    const attached = withKeys
+      ? withKeys.keys.map((key) => keyText(key)).reduce(withKey, NO_KEYS)
+      : UNREAD_KEYS;
     leases.push({ id, ttlSeconds: answer.grantedTTL, ...attached });
   };
   let asked = 0;
@@ -74,7 +88,7 @@ export async function surveyCluster(
     asked += some.length;
     await Promise.all([...some.map(ask), sleep(PACE.millis)]);
   }
-  return { leases, weight: asked === 0 ? 1 : ids.length / asked };
+  return { leases, weight: asked === 0 ? 1 : ids.length / asked, unread };
 }
 
 function takeAtRandom(ids: bigint[], count: number): bigint[] {

@@ -1,4 +1,6 @@
+import { many } from '../../../base/counted.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import { addGrantorsOfAuditLogs } from './lease-grantors.js';
 import { type LeaseSummary, summaryOf } from './lease-groups.js';
 import type { LeaseSurvey } from './lease-survey.js';
@@ -10,8 +12,10 @@ import type { LeaseSurvey } from './lease-survey.js';
 export async function summarizeLeases(
   state: { leaseSurvey(): Promise<LeaseSurvey> },
   auditLogs: readonly string[],
-): Promise<LeaseSummary> {
+): Promise<{ readonly summary: LeaseSummary; readonly shortfalls: readonly Shortfall[] }> {
   const survey = await state.leaseSurvey();
   await addGrantorsOfAuditLogs(survey.leases, nodeFs, auditLogs);
-  return summaryOf(survey);
+  const { unread = 0 } = survey;
+  const text = `${many(unread * survey.weight, 'lease has', 'leases have')} keys that this user may not read; each is counted with one key, and without its prefix`;
+  return { summary: summaryOf(survey), shortfalls: unread > 0 ? [{ kind: 'unread', text }] : [] };
 }
