@@ -16,9 +16,10 @@ export function summaryText(summary: LeaseSummary): string {
   const { leases, withoutKeys, sampled, groups } = summary;
   if (leases === 0) return 'There are no leases.\n';
   const unused = `${many(withoutKeys, 'of them has', 'of them have')} no key.`;
+  const exact = withoutKeys === 0 ? 'none is without a key.' : unused;
   const share =
     sampled === undefined
-      ? unused
+      ? exact
       : `about ${unused} The numbers are estimated from a random sample of ${grouped(sampled)}.`;
   const hasGrantors = groups.some(({ grantor }) => grantor);
   const row = (cells: string[]): string[] => cells.filter((_, at) => hasGrantors || at !== 3);
