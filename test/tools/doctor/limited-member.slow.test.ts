@@ -24,7 +24,10 @@ it('is incomplete if it may not list the members, and does not blame its own ref
   expect(JSON.parse(stdout)).toMatchObject({
     healthy: false,
     verdicts: [{ id: 'incomplete' }],
-    omissions: [expect.stringMatching(/^list of members: .*too many requests/)],
+    omissions: [
+      expect.stringMatching(/^list of members: .*too many requests/),
+      expect.stringMatching(/^leases: .*too many requests/),
+    ],
   });
 });
 

@@ -15,6 +15,8 @@ import { until } from '../../support/until.js';
 const CLUSTER_FLAGS = ['--strict-reconfig-check=false'];
 /** The doctor waits this long for the member that is down. */
 const DOCTOR_TIMEOUTS = ['--dial-timeout=10s', '--command-timeout=10s'];
+/** The doctor says this if it has seen the files of one member, and nothing of the others. */
+const START_PEERS = /^The next steps need quorum.* First start m1 and m2, unless running$/;
 
 /** Does what the doctor says. No path of the tests needs quoting, so a command is split at spaces. */
 export class Operator {
@@ -87,6 +89,10 @@ export class Operator {
   /** Takes steps up to the one that starts the member, and returns its endpoint. */
   async follow(steps: readonly Step[]): Promise<string> {
     for (const { text, command } of steps) {
+      if (START_PEERS.test(text)) {
+        assert.notEqual(this.#peers.length, 0, 'the caller starts the other members');
+        continue;
+      }
       if (/^Start \S+ again.* only if it exits instead$/.test(text)) {
         const endpoint = await this.#startUnlessItExits();
         if (endpoint !== undefined) return endpoint;
@@ -101,6 +107,7 @@ export class Operator {
         const verdicts = await this.diagnose(this.#connected(words.slice(1), DOCTOR_TIMEOUTS));
         const steps = verdicts.find(({ id }) => id === 'data-damaged')?.next ?? [];
         assert(!steps.some((step) => step.command?.includes(' doctor ')), JSON.stringify(verdicts));
+        assert(!steps.some((step) => START_PEERS.test(step.text)), JSON.stringify(verdicts));
         return this.follow(steps);
       } else if (name === 'member') await this.#changeMembers(action, rest);
       // The caller has run `salvage` already.
