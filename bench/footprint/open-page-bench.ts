@@ -33,7 +33,7 @@ interface Meter {
  * snapshot. The CPU time that a twin with the same data and writes spends meanwhile is subtracted.
  *
  * Opening the page counts once. After that the page repeats itself every two minutes, so a multiple
- * of two minutes can be scaled to ten.
+ * of two minutes can be scaled to ten. That scales the noise too: quote only the full ten minutes.
  */
 export async function openPageFigures(parts: BenchParts): Promise<Figure[]> {
   const [server, twin] = await startTwins(parts);
