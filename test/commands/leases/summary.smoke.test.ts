@@ -86,6 +86,17 @@ it('a lease whose keys are refused counts as used, and makes the summary incompl
   });
 });
 
+it.each([
+  [1, /^1 lease has keys that/],
+  [1.2, /^about 1 lease has keys that/],
+  [2500.4, /^about 2,500 leases have keys that/],
+])('refused leases that stand for %d each are told as %s', async (weight, text) => {
+  const leases = [{ id: 1n, ttlSeconds: 600, keys: 1, directory: '' }];
+  const leaseSurvey = async () => ({ leases, weight, unread: 1 });
+  const { shortfalls } = await summarizeLeases({ leaseSurvey }, []);
+  expect(shortfalls).toEqual([{ kind: 'unread', text: expect.stringMatching(text) }]);
+});
+
 it('files count the keys that a lease has now, and say that nobody had logged in', async () => {
   const etcd = await started(startEtcd({ storage: 'disk' }));
   const client = clientOf(etcd);

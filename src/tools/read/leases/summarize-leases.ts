@@ -15,7 +15,8 @@ export async function summarizeLeases(
 ): Promise<{ readonly summary: LeaseSummary; readonly shortfalls: readonly Shortfall[] }> {
   const survey = await state.leaseSurvey();
   await addGrantorsOfAuditLogs(survey.leases, nodeFs, auditLogs);
-  const { unread = 0 } = survey;
-  const text = `${many(unread * survey.weight, 'lease has', 'leases have')} keys that this user may not read; each is counted with one key, and without its prefix`;
+  const { unread = 0, weight } = survey;
+  const subject = many(Math.round(unread * weight), 'lease has', 'leases have');
+  const text = `${weight > 1 ? 'about ' : ''}${subject} keys that this user may not read; each is counted with one key, and without its prefix`;
   return { summary: summaryOf(survey), shortfalls: unread > 0 ? [{ kind: 'unread', text }] : [] };
 }
