@@ -1,22 +1,27 @@
+import { boolFlag } from '../base/flags/declaration.js';
 import { findCommand, UnknownCommandError } from '../cli/args/command-tree.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { quoteWords } from '../cli/args/quote-words.js';
 import { BaseCommand } from '../cli/bases/base-command.js';
 import { helpPage, usagePage } from '../cli/catalog/help.js';
-import { ownHelpPage } from '../cli/catalog/own-help.js';
+import { allCommandsPage, ownHelpPage } from '../cli/catalog/own-help.js';
 import { programTree } from '../cli/catalog/program-tree.js';
 import type { ProgramName } from '../cli/catalog/programs.js';
 import { textWidth } from '../cli/catalog/wrap.js';
 import { wrongLineReport } from '../cli/program/guess/advice.js';
 
+const FLAGS = { all: boolFlag('list all commands') };
+
 /** `help [command]`: prints the same as `<command> --help`. */
-export default class Help extends BaseCommand {
+export default class Help extends BaseCommand<typeof FLAGS> {
   static override summary = 'Shows help for a command';
   static override description =
     'Shows what a command does, with its flags and examples. Name a subcommand after its group.';
   static override knownAs = ['man|usage|commands|command'];
   static override usage = 'help [command]';
   static override examples = ['<%= config.bin %> help'];
+  static override flags = FLAGS;
+  static override etcdkitFlags = Object.keys(FLAGS);
   static override programs: readonly ProgramName[] = [
     'etcdkit',
     'etcdctl',
@@ -24,10 +29,18 @@ export default class Help extends BaseCommand {
     'etcd-dump-db',
   ];
 
-  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
+  protected override async execute({
+    flags,
+    positionals,
+  }: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { program, commands } = this.invocation;
     const root = programTree(program, commands);
     const width = textWidth(this.terminal);
+    // The page of a command or of a group is complete anyway.
+    if (flags.all && positionals.length === 0) {
+      this.terminal.out(allCommandsPage(root, commands, width));
+      return;
+    }
     try {
       const found = findCommand(root, positionals);
       this.terminal.out(

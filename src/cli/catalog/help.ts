@@ -210,7 +210,7 @@ export function commandSummary(
   return named(childInfo(child, commands).summary, program) + hint(program, child);
 }
 
-export function sectionOf(child: CommandNode, commands: ManifestCommands): Section {
+function sectionOf(child: CommandNode, commands: ManifestCommands): Section {
   return childInfo(child, commands).section;
 }
 

@@ -5,15 +5,16 @@
  */
 import type { Flags } from '../../base/flags/declaration.js';
 import type { CommandNode, FoundCommand } from '../args/command-tree.js';
+import { COMMANDS_BY_TASK } from './commands-by-task.js';
 import { flagGroups } from './flag-groups.js';
-import { FOUR_USES } from './four-uses.js';
-import { commandExamples, commandSummary, sectionOf } from './help.js';
+import { commandExamples, commandSummary } from './help.js';
 import {
   type HelpFlag,
   helpFlag,
   type ManifestCommand,
   type ManifestCommands,
 } from './manifest.js';
+import { overview } from './overview.js';
 import { PROGRAMS } from './programs.js';
 import { fillLines, wrap } from './wrap.js';
 
@@ -37,10 +38,9 @@ export async function ownHelpPage(
 ): Promise<string> {
   const command = commands[node.id ?? ''];
   if (command !== undefined) return (await commandPage(command, node, commands, width)).join('\n');
+  if (path.length === 1) return topPage(commands, width);
   const words = path.map(({ name }) => name).join(' ');
-  const parts =
-    path.length === 1 ? topPage(node, commands, width) : groupPage(node, commands, width);
-  return [...parts, wrap(`More about a command: ${words} COMMAND --help`, width)].join('\n');
+  return [...groupPage(node, commands, width), commandHelpNote(words, width)].join('\n');
 }
 
 /** Returns the page of `etcdkit options`. */
@@ -59,25 +59,38 @@ export function optionsPage(width: number): string {
   ].join('\n');
 }
 
-function topPage(root: CommandNode, commands: ManifestCommands, width: number): string[] {
+/** Returns the page of `etcdkit help --all`. */
+export function allCommandsPage(
+  root: CommandNode,
+  commands: ManifestCommands,
+  width: number,
+): string {
   const all = visibleChildren(root, commands);
   const nameWidth = Math.max(...all.map(({ name }) => name.length));
   const list = (nodes: readonly CommandNode[]) => commandList(nodes, commands, width, nameWidth);
-  const uses = FOUR_USES.map((use) => {
-    const nodes = use.commands.flatMap((name) => root.children.get(name) ?? []);
-    return `${wrap(use.heading, width)}${list(nodes)}`;
+  const tasks = Object.entries(COMMANDS_BY_TASK).map(([task, names]) => {
+    const nodes = names.flatMap((name) => root.children.get(name) ?? []);
+    return `${wrap(task, width)}${list(nodes)}`;
   });
-  const rest = all.filter(({ name }) => !FOUR_USES.some((use) => use.commands.includes(name)));
-  const isOther = (node: CommandNode) => sectionOf(node, commands) === 'Utility commands';
-  const examples = FOUR_USES.flatMap((use) => use.examples.map((line) => `etcdkit ${line}`));
+  const listed = Object.values(COMMANDS_BY_TASK).flat();
   return [
-    wrap(PROGRAMS.etcdkit.summary, width),
-    exampleList(examples, width),
-    ...uses,
-    `Run a cluster\n${list(rest.filter((node) => !isOther(node)))}`,
-    `Other commands\n${list(rest.filter(isOther))}`,
+    ...tasks,
+    `Other commands\n${list(all.filter(({ name }) => !listed.includes(name)))}`,
     wrap(GLOBAL_FLAGS_NOTE, width),
-  ];
+    commandHelpNote('etcdkit', width),
+  ].join('\n');
+}
+
+function commandHelpNote(words: string, width: number): string {
+  return wrap(`More about a command: ${words} COMMAND --help`, width);
+}
+
+/** The overview, and the commands of plugins, of which it knows nothing. */
+function topPage(commands: ManifestCommands, width: number): string {
+  const rows = Object.values(commands)
+    .filter(({ pluginType, hidden }) => pluginType === 'user' && hidden !== true)
+    .map(({ id, summary = '' }) => wrap(summary, width, `  ${id.replaceAll(':', ' ')}  `));
+  return overview(width) + (rows.length === 0 ? '' : `\nPlugins\n${rows.join('')}`);
 }
 
 function groupPage(group: CommandNode, commands: ManifestCommands, width: number): string[] {

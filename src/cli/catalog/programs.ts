@@ -68,7 +68,8 @@ export interface ProgramDescription {
 
 export const PROGRAMS: Readonly<Record<ProgramName, ProgramDescription>> = {
   etcdkit: {
-    summary: 'etcd, etcdctl and etcdutl in one program.',
+    summary:
+      'Backs up, debugs and recovers the etcd 3.4 to 3.7 that you already run. It also has the commands of etcdctl and etcdutl, and a server of its own.',
     globalFlags: { ...GLOBAL_FLAGS, ...OWN_GLOBAL_FLAGS },
   },
   // This entry is used only for `etcd gateway` and `etcd grpc-proxy`. The server parses its own

@@ -1,7 +1,7 @@
 import { type FoundCommand, UnknownCommandError } from '../args/command-tree.js';
 import { ParseError } from '../args/flag-set.js';
-import { firstScreen } from '../catalog/first-screen.js';
 import type { ManifestCommands } from '../catalog/manifest.js';
+import { firstScreen } from '../catalog/overview.js';
 import { textWidth } from '../catalog/wrap.js';
 import { CommandFailure, ExitCode, HelpRequested, toolFailure } from '../exit.js';
 import { reportFailure } from '../terminal/failure-report.js';

@@ -100,20 +100,6 @@ describe('the examples on the help pages', () => {
     expect(failed.stderr).not.toContain('Examples');
   });
 
-  it('of the program come first, before its four uses', async () => {
-    const page = (await runBinary('etcdkit', ['--help'])).stdout.toString();
-    expect(page.match(/^[A-Z]\w+/gm)?.slice(0, 5)).toEqual([
-      'Examples',
-      'Back',
-      'Debug',
-      'Inspect',
-      'Test',
-    ]);
-    const lines = [...page.matchAll(/^ {2}etcdkit (.*)/gm)].map(([, line = '']) => line);
-    expect(lines).not.toEqual([]);
-    for (const line of lines) expect(await parse('etcdkit', line.split(' ')), line).toBeDefined();
-  });
-
   it.each(EXAMPLES)('can be parsed: $line', async (example) => {
     let last: string | undefined;
     for (const { argv } of calls(example)) last = await parse(example.program, argv);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { CommandNode } from '../../../src/cli/args/command-tree.js';
-import { FOUR_USES } from '../../../src/cli/catalog/four-uses.js';
+import { COMMANDS_BY_TASK } from '../../../src/cli/catalog/commands-by-task.js';
 import { readManifest } from '../../../src/cli/catalog/manifest.js';
 import { optionsPage, ownHelpPage } from '../../../src/cli/catalog/own-help.js';
 import { programTree } from '../../../src/cli/catalog/program-tree.js';
@@ -26,7 +26,8 @@ const wordsOf = (text: string) => text.split(/\s+/).filter((word) => !['\\', '#'
 
 describe('the help of etcdkit', () => {
   it.each([
-    ...PAGES,
+    // overview.interop.test.ts has the page of the program.
+    ...PAGES.slice(1),
     { name: 'the global flags', page: async (width: number) => optionsPage(width) },
   ])(
     'fits 80 columns with whole words, and begins with a sentence and an example: $name',
@@ -48,12 +49,12 @@ describe('the help of etcdkit', () => {
     expect(longest).toBeLessThanOrEqual(60);
   });
 
-  it('lists each command once on the top page', async () => {
-    const listed = [...(await pageOf('etcdkit')).matchAll(/^ {2}(\S+) {2}/gm)].map(
-      ([, name]) => name,
-    );
+  it('lists each command once with --all', async () => {
+    const page = `${(await runBinary('etcdkit', ['help', '--all'])).stdout}`;
+    const listed = [...page.matchAll(/^ {2}(\S+) {2}/gm)].map(([, name]) => name);
     expect(listed.sort()).toEqual([...root.children.keys()].sort());
-    expect(listed).toEqual(expect.arrayContaining(FOUR_USES.flatMap((use) => use.commands)));
+    expect(listed).toEqual(expect.arrayContaining(Object.values(COMMANDS_BY_TASK).flat()));
+    expect(page.split('\n').filter((line) => line.length > 80)).toEqual([]);
   });
 
   it('groups many flags, the usual ones first', async () => {

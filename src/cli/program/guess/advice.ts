@@ -121,7 +121,9 @@ function helpAdvice(error: UnknownCommandError | ParseError, { found }: FailedLi
           .slice(0, -1)
           .filter((word) => Object.hasOwn(GROUPS, word));
   const listed = error instanceof UnknownCommandError || !found?.node.id ? 'commands' : 'flags';
-  return `To see the ${listed}:\n  ${['etcdkit', ...words, '--help'].join(' ')}\n`;
+  const page =
+    listed === 'commands' && words.length === 0 ? ['help', '--all'] : [...words, '--help'];
+  return `To see the ${listed}:\n  ${['etcdkit', ...page].join(' ')}\n`;
 }
 
 /**

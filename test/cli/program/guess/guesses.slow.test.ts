@@ -136,7 +136,7 @@ const GUESSES: [string, string, number?][] = [
   ['delete /app/color /app/size', 'del /app/color'],
   ['delete deployment web -n shop', 'del --help'],
   ['get k --limit=many --user a:b', 'get --help'],
-  ['xyzzy', '--help'],
+  ['xyzzy', 'help --all'],
   ['lease xyzzy', 'lease --help'],
 ];
 
