@@ -12,10 +12,6 @@ export function code(text: string): string {
   return text === '' ? '' : `\`${text}\``;
 }
 
-export function fenced(text: string): string {
-  return `\`\`\`text\n${text}\n\`\`\``;
-}
-
 export function table(columns: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]): string =>
     `| ${cells.map((cell) => cell.replaceAll('|', '\\|').replaceAll('\n', ' ')).join(' | ')} |`;

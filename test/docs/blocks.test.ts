@@ -16,8 +16,7 @@ function problemOf(page: string, block: Block): string | undefined {
   const { language, text, mark } = block;
   if (!isShell(block)) {
     if (!OTHER_LANGUAGES.includes(language)) return 'use sh, console or text as the language';
-    // The reference shows the examples of the help pages.
-    if (page === 'docs/reference/commands.md' || SYNOPSIS.test(text)) return undefined;
+    if (SYNOPSIS.test(text)) return undefined;
     return COMMAND_LINE.test(text) ? 'commands belong into a sh or console block' : undefined;
   }
   // test/e2e/recipes/recipes.test.ts finds its blocks on any page.

@@ -6,6 +6,6 @@ export const COMPRESSION_FLAG = {
   compression: valueFlag(
     COMPRESSION_TYPE,
     DEFAULT_COMPRESSION,
-    'how to compress full backups: zstd (NAME.db.zst), or gzip (NAME.db.gz), which takes twice the CPU time',
+    'how to compress full backups: zstd (NAME.db.zst), or gzip (NAME.db.gz), which is slower',
   ),
 };

@@ -54,7 +54,7 @@ const STATE_FLAGS = {
   rev: valueFlag(
     'int',
     '0',
-    'take the keys from backups as they were at this revision (default: the latest state)',
+    'take the keys as they were at this revision (default: the latest state)',
   ),
   time: valueFlag('string', '', `take the keys as they were at this time: ${TIME_FORMS}`, {
     mayBeEmpty: false,

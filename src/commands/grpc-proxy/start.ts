@@ -41,16 +41,20 @@ const FLAGS = {
   'max-recv-bytes': valueFlag('int', '2147483647', 'maximum size of a response from the cluster'),
 
   cert: valueFlag('string', '', 'certificate for connections to the cluster'),
-  key: valueFlag('string', '', 'key of that certificate'),
+  key: valueFlag('string', '', 'key of --cert'),
   cacert: valueFlag('string', '', 'file with the trusted CAs of the cluster'),
   'insecure-skip-tls-verify': boolFlag('accept any certificate of the cluster (only for tests)'),
 
   'cert-file': valueFlag('string', '', 'certificate for client connections'),
-  'key-file': valueFlag('string', '', 'key of that certificate'),
+  'key-file': valueFlag('string', '', 'key of --cert-file'),
   'trusted-ca-file': valueFlag('string', '', 'file with the trusted CAs of clients'),
   'client-crl-file': valueFlag('string', '', 'file with the revoked certificates of clients'),
   'auto-tls': boolFlag('generate a certificate for client connections'),
-  'self-signed-cert-validity': valueFlag('uint', '1', 'validity of that certificate in years'),
+  'self-signed-cert-validity': valueFlag(
+    'uint',
+    '1',
+    'years for which the certificate of --auto-tls is valid',
+  ),
   'listen-cipher-suites': valueFlag('strings', '', 'comma separated TLS cipher suites for clients'),
   'tls-min-version': valueFlag('string', 'TLS1.2', 'minimum TLS version for clients'),
   'tls-max-version': valueFlag('string', '', 'maximum TLS version for clients'),

@@ -3,7 +3,7 @@ export const COMPRESSIONS = ['gzip', 'zstd'] as const;
 
 export type Compression = (typeof COMPRESSIONS)[number];
 
-/** For full backups. gzip takes twice the CPU time. */
+/** For full backups. gzip is slower. */
 export const DEFAULT_COMPRESSION: Compression = 'zstd';
 
 /** The type of a flag that chooses a compression. */

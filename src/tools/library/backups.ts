@@ -21,7 +21,7 @@ import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js
 const ENCRYPTION_ADVICE = 'give recipients or a passphrase, or set withoutEncryption';
 
 export interface BackupOptions extends OperationOptions, Pick<BackupAccess, 'onNotice'> {
-  /** Default: zstd. gzip takes twice the CPU time. */
+  /** Default: zstd. gzip is slower. */
   readonly compression?: 'gzip' | 'zstd' | undefined;
   /** Encrypts the backup for these age recipients or public SSH keys. */
   readonly recipients?: readonly string[] | undefined;
