@@ -14,6 +14,12 @@ export function variableOf(flag: string): string {
 export const LOGIN_VARIABLES = ['user', 'password', 'auth-jwt-token'].map(variableOf);
 const CERTIFICATE = ['cert', 'key'].map(variableOf);
 const ENDPOINTS = variableOf('endpoints');
+/** If one of these was emptied, the shell's value is for another cluster, so it stays empty. */
+const CLUSTER_VARIABLES = [
+  ...['endpoints', 'discovery-srv', 'cacert'].map(variableOf),
+  ...CERTIFICATE,
+  ...LOGIN_VARIABLES,
+];
 
 /** The ETCDCTL_* variables of a shell by name, and whether a command may use the value of each. */
 export type ShellVariables = Readonly<Record<string, boolean>>;
@@ -23,6 +29,16 @@ export function variablesIn(
 ): ShellVariables {
   const own = Object.entries(environment).filter(([name]) => name.startsWith(variableOf('')));
   return Object.fromEntries(own.map(([name, value]) => [name, Boolean(value)]));
+}
+
+/**
+ * Returns the variables for a command that repeats the flags of the running one. It empties only
+ * what was emptied for that one, so that both reach the same cluster with the same login.
+ */
+export function emptiedIn(
+  environment: Readonly<Record<string, string | undefined>>,
+): ShellVariables {
+  return Object.fromEntries(Object.entries(variablesIn(environment)).filter(([, isSet]) => !isSet));
 }
 
 export function hasLogin(variables: ShellVariables): boolean {
@@ -35,7 +51,7 @@ export function withoutLogin(variables: ShellVariables): ShellVariables {
   return { ...variables, ...Object.fromEntries(login.map((name) => [name, false])) };
 }
 
-/** Returns the variables that {@link etcdkitLine} may empty for a command with these flags. */
+/** Returns the variables that are expected to be empty for a command with these flags. */
 export function emptiedFor(flags: readonly string[]): string[] {
   return [...conflictsOf(flags), ...LOGIN_VARIABLES];
 }
@@ -43,6 +59,22 @@ export function emptiedFor(flags: readonly string[]): string[] {
 function conflictsOf(flags: readonly string[]): string[] {
   // Discovery raises no error, but its records would take the place of the endpoints.
   return [...flags, ...(flags.includes('endpoints') ? ['discovery-srv'] : [])].map(variableOf);
+}
+
+function namesToEmpty(flags: readonly string[], variables: ShellVariables): string[] {
+  const conflicts = conflictsOf(flags);
+  return Object.keys(variables).filter(
+    (name) => conflicts.includes(name) || (CLUSTER_VARIABLES.includes(name) && !variables[name]),
+  );
+}
+
+/**
+ * Returns the first words of a command with these flags, such as `ETCDCTL_ENDPOINTS=` and `etcdkit`,
+ * for a caller that writes the others itself.
+ * @param flags their names, without dashes
+ */
+export function etcdkitWords(flags: Iterable<string>, variables: ShellVariables): string[] {
+  return [...namesToEmpty([...flags], variables).map((name) => `${name}=`), 'etcdkit'];
 }
 
 /**
@@ -53,10 +85,7 @@ function conflictsOf(flags: readonly string[]): string[] {
 export function etcdkitLine(words: readonly string[], variables: ShellVariables): string {
   const options = words.includes('--') ? words.slice(0, words.indexOf('--')) : words;
   const flags = options.flatMap((word) => /^--([^=]+)/.exec(word)?.[1] ?? []);
-  const conflicts = conflictsOf(flags);
-  const emptied = Object.keys(variables).filter(
-    (name) => conflicts.includes(name) || (LOGIN_VARIABLES.includes(name) && !variables[name]),
-  );
+  const emptied = namesToEmpty(flags, variables);
   // A context takes a login from variables only if a variable names the cluster too.
   const needsVariable =
     flags.includes('context') &&

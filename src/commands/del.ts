@@ -1,3 +1,4 @@
+import { emptiedIn } from '../base/command-variables.js';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { CONFIRM_FLAGS } from '../cli/args/grammar.js';
@@ -90,13 +91,14 @@ export default class Del extends ClientCommand<typeof FLAGS> {
     { client, session }: ClientContext,
   ): Promise<void> {
     if (!this.terminal.errorIsTerminal || deleted === 0 || rangeEnd.length === 0) return;
+    const deletion = { ...input, variables: emptiedIn(this.terminal.environment) };
     const path = input.flags['save-to'];
     if (path !== '') {
-      this.terminal.error(`To restore them: ${importCommand(input, path)}\n`);
+      this.terminal.error(`To restore them: ${importCommand(deletion, path)}\n`);
       return;
     }
     const timelineFlags = await undoTimeline(session, client, this.terminal);
-    const command = undeleteCommand(input, header?.revision ?? 0, timelineFlags);
+    const command = undeleteCommand(deletion, header?.revision ?? 0, timelineFlags);
     this.terminal.error(`To restore them: ${command}\n`);
   }
 }

@@ -151,7 +151,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     if (!isHealthy && this.readsCopies) this.terminal.error(COPY_NOTE);
     if (!isHealthy) throw new CommandFailure(ExitCode.Error);
     requireChecked(conclusion.open, (flag) =>
-      repeatedLine('doctor', this.argv, this.declaredFlags(), flag),
+      repeatedLine('doctor', this.argv, this.declaredFlags(), flag, this.terminal),
     );
   }
 }

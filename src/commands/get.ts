@@ -59,7 +59,7 @@ export default class Get extends ClientCommand<typeof FLAGS> {
     const isEtcdkit = this.invocation.program === 'etcdkit';
     if (isEtcdkit && positionals[1] !== undefined) {
       const { requireRangeEnd } = await import('../cli/sources/key-or-source.js');
-      await requireRangeEnd({ ...input, name: 'get', argv: this.argv });
+      await requireRangeEnd({ ...input, name: 'get', argv: this.argv, terminal: this.terminal });
     }
     if (Get.etcdkitFlags.some((name) => given.has(name))) {
       const get = await loadExtendedGet(input);

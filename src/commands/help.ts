@@ -51,7 +51,8 @@ export default class Help extends BaseCommand<typeof FLAGS> {
     } catch (error) {
       if (!(error instanceof UnknownCommandError)) throw error;
       if (program === 'etcdkit') {
-        const failed = { argv: [...positionals, '--help'], found: undefined, commands, width };
+        const argv = [...positionals, '--help'];
+        const failed = { argv, found: undefined, commands, width, variables: {} };
         this.terminal.error(await wrongLineReport(error, failed));
         return;
       }

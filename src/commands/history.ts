@@ -139,7 +139,10 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     }
     if (selection !== undefined) requireDecided(selection);
     else if (summary.count === 0)
-      await requireKeyMeant({ ...input, name: 'history', argv: this.argv }, ['', '--prefix']);
+      await requireKeyMeant(
+        { ...input, name: 'history', argv: this.argv, terminal: this.terminal },
+        ['', '--prefix'],
+      );
     summary.requireMatch(names.join(' + ') || 'the cluster');
     requireDecrypted(decoding);
   }

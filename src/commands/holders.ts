@@ -97,7 +97,12 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
       }
       for (const note of holdersNotes(found)) terminal.error(`${note}\n`);
       if (participants.length === 0)
-        await requireKeyMeant({ ...input, name: 'holders', argv: this.argv });
+        await requireKeyMeant({
+          ...input,
+          name: 'holders',
+          argv: this.argv,
+          terminal: this.terminal,
+        });
       requireDecrypted(decoding);
       const estimates = await doubts.shortfalls(source, { range: prefixRange(prefix) });
       const { shortfalls } = await Completeness.of(source);

@@ -89,7 +89,7 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
     await this.withSession(async (session) => {
       const { entries } = await printAnswer(this.readerOf(session), [request], question, printer);
       if (entries > 0) return;
-      await requireKeyMeant({ ...input, name: 'ls', argv: this.argv });
+      await requireKeyMeant({ ...input, name: 'ls', argv: this.argv, terminal: this.terminal });
       await requireNoV2Keys(session, request, typed);
     });
   }

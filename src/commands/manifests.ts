@@ -67,7 +67,7 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     if (flags['show-secrets'] && flags['omit-secrets'])
       throw badArguments('--show-secrets cannot be combined with --omit-secrets');
     const lineWith = (flag: string): string =>
-      repeatedLine('manifests', this.argv, this.declaredFlags(), flag);
+      repeatedLine('manifests', this.argv, this.declaredFlags(), flag, this.terminal);
     const format = this.requireFormat();
     const { request, wanted } = await stateRequest(names, {
       terminal: this.terminal,

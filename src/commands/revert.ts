@@ -68,7 +68,7 @@ export default class Revert extends SourceCommand<typeof REVERT_FLAGS> {
         onNotice: noticesOn(terminal),
       }).catch((error: unknown) => {
         throw error instanceof DoubtfulChangesError
-          ? revertDoubt(error, input, asked.changes)
+          ? revertDoubt(error, input, asked.changes, terminal)
           : error;
       });
       const connection = [...target.connection];

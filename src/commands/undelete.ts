@@ -69,7 +69,9 @@ export default class Undelete extends SourceCommand<typeof UNDELETE_FLAGS> {
     const undeletion = { ...asked, input, request, wanted, range: undeleteRange(input, asked) };
     await this.withSession((session) =>
       runUndelete(undeletion, this.readerOf(session)).catch((error: unknown) => {
-        throw error instanceof DoubtfulChangesError ? undeleteDoubt(error, input) : error;
+        throw error instanceof DoubtfulChangesError
+          ? undeleteDoubt(error, input, this.terminal)
+          : error;
       }),
     );
   }

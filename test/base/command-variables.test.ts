@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { etcdkitLine, variablesIn } from '../../src/base/command-variables.js';
+import { emptiedIn, etcdkitLine, variablesIn } from '../../src/base/command-variables.js';
 
 function line(words: string, ...settings: string[]): string {
   const environment = Object.fromEntries(settings.map((each) => `ETCDCTL_${each}`.split('=')));
@@ -17,6 +17,19 @@ it('a command empties the variables of its flags, and no others', () => {
 it('a command that was printed passes on what it has emptied', () => {
   expect(line('get k --endpoints=a', 'ENDPOINTS=', 'PASSWORD=')).toBe(
     'ETCDCTL_ENDPOINTS= ETCDCTL_PASSWORD= etcdkit get k --endpoints=a',
+  );
+});
+
+it('an emptied address stays empty without its flag, or the line would reach another cluster', () => {
+  expect(line('get k --kubeadm', 'ENDPOINTS=', 'CERT=', 'WRITE_OUT=')).toBe(
+    'ETCDCTL_ENDPOINTS= ETCDCTL_CERT= etcdkit get k --kubeadm',
+  );
+});
+
+it('a command that repeats flags keeps the variables that the first one has used', () => {
+  const environment = { ETCDCTL_ENDPOINTS: '', ETCDCTL_DISCOVERY_SRV: 'd', ETCDCTL_USER: 'u' };
+  expect(etcdkitLine(['get', '--context=c', '--endpoints=a'], emptiedIn(environment))).toBe(
+    'ETCDCTL_ENDPOINTS= etcdkit get --context=c --endpoints=a',
   );
 });
 

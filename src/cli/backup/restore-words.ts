@@ -5,15 +5,15 @@ import type { UnpackFlags } from '../sources/source-flags.js';
 
 /**
  * Returns the running restore as words, for advice that repeats it. Secrets are left out.
- * @param name the command, such as `etcdkit backup restore`
+ * @param name the words of the command, such as `etcdkit`, `backup` and `restore`
  */
 export function restoreWords(
-  name: string,
+  name: readonly string[],
   argv: readonly string[],
   flags: UnpackFlags,
 ): RestoreWords {
   const words = repeatedWords(argv, GLOBAL_FLAGS);
-  return { command: [...name.split(' '), ...words], keyFlags: keyFlagsOf(flags) };
+  return { command: [...name, ...words], keyFlags: keyFlagsOf(flags) };
 }
 
 /** Returns the flags with which another command decrypts the same backups. */

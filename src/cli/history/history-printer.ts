@@ -1,3 +1,4 @@
+import { emptiedIn } from '../../base/command-variables.js';
 import { counted } from '../../base/counted.js';
 import { type PlainValue, plainObject } from '../../base/plain-value.js';
 import { isLatest } from '../../base/recovery-target.js';
@@ -156,6 +157,7 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
       hidesValues: flags.summary,
       folds: hasTimes && isMany && !flags.all,
       connection: revertFlags(input, names),
+      variables: emptiedIn(terminal.environment),
     });
   }
 

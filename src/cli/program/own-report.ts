@@ -1,3 +1,4 @@
+import { emptiedIn } from '../../base/command-variables.js';
 import { type FoundCommand, UnknownCommandError } from '../args/command-tree.js';
 import { ParseError } from '../args/flag-set.js';
 import type { ManifestCommands } from '../catalog/manifest.js';
@@ -31,7 +32,14 @@ export async function reportOwn(
     terminal.out(await ownHelpPage(found, known.commands, textWidth(terminal)));
     return ExitCode.Success;
   }
-  const failedLine = () => ({ argv, found, commands: known.commands, width: textWidth(terminal) });
+  const failedLine = () => ({
+    argv,
+    found,
+    commands: known.commands,
+    width: textWidth(terminal),
+    // A line at the prompt of `batch` cannot set variables, and has those of the batch.
+    variables: terminal.keyboard === undefined ? emptiedIn(terminal.environment) : {},
+  });
   if (thrown instanceof UnknownCommandError || thrown instanceof ParseError) {
     const { wrongLineReport } = await import('./guess/advice.js');
     terminal.error(asTypedAt(terminal, await wrongLineReport(thrown, failedLine())));

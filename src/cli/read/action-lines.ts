@@ -4,8 +4,8 @@
  * the plans of `revert` print them.
  */
 
+import { etcdkitLine, type ShellVariables } from '../../base/command-variables.js';
 import { type Colours, coloursFor, NO_COLOURS } from '../../base/platform/colours.js';
-import { shellWord } from '../../base/shell-word.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
 import { namespaceOf, type ObjectName } from '../../tools/decoding/object-name.js';
 import { type ActionChange, runsText } from '../../tools/write/actions/action.js';
@@ -134,9 +134,9 @@ export function briefFields(change: ChangedFields, object: ObjectName | undefine
 export function takeBackCommand(
   runs: readonly RevisionRun[],
   connection: readonly string[],
+  variables: ShellVariables,
 ): string {
-  const words = ['etcdkit', 'revert', '--rev', runsText(runs), '--merge', ...connection];
-  return words.map(shellWord).join(' ');
+  return etcdkitLine(['revert', '--rev', runsText(runs), '--merge', ...connection], variables);
 }
 
 function countsText(changes: readonly ActionChange[]): string {

@@ -5,6 +5,7 @@
 
 import { readdir, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { emptiedIn, etcdkitWords } from '../../base/command-variables.js';
 import { repeatedWords } from '../../base/flags/secret-flags.js';
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { shellWord } from '../../base/shell-word.js';
@@ -17,6 +18,7 @@ import { type ChosenKeys, chosenKeys } from '../args/grammar.js';
 import { meansPrefix } from '../args/key-or-prefix.js';
 import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /** Matches what is meant as a source even if no file has that name. */
 const SOURCE_NAME = /\.(db|lmdb|wal|gz|zst|age|tar|tgz|zip|etcd)\/?$|^\.\.?\/|^context:|:\/\//;
@@ -77,6 +79,7 @@ export function neitherFileNorKey({ key, isPrefix }: ChosenKeys): CommandFailure
 interface TypedCommand extends Pick<ParsedArguments, 'positionals' | 'given' | 'beforeDash'> {
   readonly name: string;
   readonly argv: readonly string[];
+  readonly terminal: Terminal;
 }
 
 /**
@@ -111,15 +114,16 @@ function isUndecided({ given, beforeDash }: TypedCommand, at: number): boolean {
 }
 
 function ambiguity(
-  { name, argv, positionals }: TypedCommand,
+  { name, argv, positionals, given, terminal }: TypedCommand,
   at: number,
   role: string,
   withoutKey: readonly string[],
 ): CommandFailure {
   const word = positionals[at] ?? '';
   const others = argv.toSpliced(argv.lastIndexOf(word), 1).filter((each) => each !== '--');
+  const program = etcdkitWords(given, emptiedIn(terminal.environment));
   const lineWith = (...last: string[]): string =>
-    repeatedWords(['etcdkit', name, ...others, ...last], GLOBAL_FLAGS)
+    repeatedWords([...program, name, ...others, ...last], GLOBAL_FLAGS)
       .map(shellWord)
       .join(' ');
   const readings = [

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { LOGIN_VARIABLES } from '../../base/command-variables.js';
+import { emptiedIn, etcdkitWords, LOGIN_VARIABLES } from '../../base/command-variables.js';
 import type { SourceKind } from '../../tools/doctor/examination/examine-source.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
 import type { CommandLine } from '../args/flag-set.js';
@@ -71,7 +71,10 @@ export function takeBackCommands(
     isCluster && name !== undefined && !hasVariable ? [...given, 'endpoints'] : given,
   );
   const target = {
-    program: [...(hasVariable ? pointedAt(endpoints, environment) : []), 'etcdkit'],
+    program: [
+      ...(hasVariable ? pointedAt(endpoints, environment) : []),
+      ...etcdkitWords(named, emptiedIn(environment)),
+    ],
     connection: connectionFlags({ flags: { ...session.values, endpoints }, given: named }),
     timelineFlags,
   };

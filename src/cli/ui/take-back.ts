@@ -36,7 +36,7 @@ export interface TakeBackCommands {
 
 /** How a command reaches the cluster. */
 interface Target {
-  /** The words before the subcommand: `etcdkit`, or `env ETCDCTL_ENDPOINTS=… etcdkit`. */
+  /** The words before the subcommand: `etcdkit`, and the variables that it needs before it. */
   readonly program: readonly string[];
   readonly connection: readonly string[];
   /** Returns the flag that names the shown timeline, if that is known by now. */
@@ -67,7 +67,7 @@ export function inCluster(target: Target, sources: readonly string[]): TakeBackC
   return {
     ofChange({ key, revision, gap }, obstacle) {
       if (obstacle !== undefined) return noTakeBack(obstacle);
-      const [, ...words] = revertWords([revision], {
+      const words = revertWords([revision], {
         key: keyBytes(key),
         connection: connection(),
       });

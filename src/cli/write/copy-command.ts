@@ -62,7 +62,7 @@ export async function copyNames(
   const isPrefix = meansPrefix(from, flags.prefix);
   let [to, place] = [second ?? from, flags.to];
   const line = (keys: readonly string[], ...added: string[]): string =>
-    `  ${lineOfReading(command, COPY_FLAGS, input, { positionals: keys, added })}`;
+    `  ${lineOfReading(command, COPY_FLAGS, input, { positionals: keys, added }, terminal)}`;
   const refusal = (doubt: string, likely: string) =>
     badArguments(`${doubt}. Nothing was changed.`, {
       hint: `${likely}\nTo take the name as it is:\n${line(positionals, '--force')}`,

@@ -1,12 +1,13 @@
+import { emptiedIn } from '../../base/command-variables.js';
 import type { Flags } from '../../base/flags/declaration.js';
 import { repeatedValue } from '../../base/flags/secret-flags.js';
-import { shellWord } from '../../base/shell-word.js';
 import type { DoubtfulChangesError } from '../../tools/write/recovery/earlier-runs.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import type { CommandLine } from '../args/flag-set.js';
 import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
 import { badArguments, type CommandFailure } from '../exit.js';
-import { connectionFlags } from './undo-command.js';
+import type { Terminal } from '../terminal/terminal.js';
+import { commandLine, connectionFlags } from './undo-command.js';
 
 interface Reading {
   readonly positionals: readonly string[];
@@ -24,6 +25,7 @@ export function lineOfReading(
   declared: Flags,
   input: CommandLine,
   { positionals, added = [], without = [] }: Reading,
+  { environment }: Terminal,
 ): string {
   const all: Flags = { ...GLOBAL_FLAGS, ...declared };
   const connection = connectionFlags(input);
@@ -38,9 +40,7 @@ export function lineOfReading(
     }),
   );
   const flags = [...added, ...own, ...connection];
-  const isPlain = positionals.every((word) => !word.startsWith('-'));
-  const words = isPlain ? [...positionals, ...flags] : [...flags, '--', ...positionals];
-  return `etcdkit ${command} ${words.map(shellWord).join(' ')}`;
+  return commandLine(command, flags, positionals, emptiedIn(environment));
 }
 
 /** Returns the refusal of changes that are in doubt, with a command line for each reading. */

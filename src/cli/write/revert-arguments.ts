@@ -16,6 +16,7 @@ import { OBJECT_RESTORE_FLAGS } from '../kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionOf } from '../kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../sources/log-flags.js';
 import { FROM_FLAG, TIMELINE_FLAG, UNPACK_FLAGS } from '../sources/source-flags.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { doubtFailure, lineOfReading } from './other-reading.js';
 import { INCOMPLETE_FLAG, WRITE_FLAGS } from './write-target.js';
 
@@ -111,6 +112,7 @@ export function revertDoubt(
   error: DoubtfulChangesError,
   input: RevertInput,
   { kind }: WantedChanges,
+  terminal: Terminal,
 ): CommandFailure {
   const without = ['since', 'time', 'until', 'start-rev', 'end-rev'];
   return doubtFailure(error, ({ first, last }, more) => {
@@ -118,12 +120,8 @@ export function revertDoubt(
       kind === 'last-change'
         ? [`--rev=${first}${last > first ? `..${last}` : ''}`]
         : [`--start-rev=${first}`, `--end-rev=${last}`];
-    const { positionals } = input;
-    return lineOfReading('revert', REVERT_FLAGS, input, {
-      positionals,
-      added: [...revisions, ...more],
-      without,
-    });
+    const reading = { positionals: input.positionals, added: [...revisions, ...more], without };
+    return lineOfReading('revert', REVERT_FLAGS, input, reading, terminal);
   });
 }
 

@@ -1,7 +1,7 @@
+import { etcdkitLine } from '../../base/command-variables.js';
 import { counted } from '../../base/counted.js';
 import { prefixEnd } from '../../base/key-range.js';
 import { isLatest } from '../../base/recovery-target.js';
-import { shellWord } from '../../base/shell-word.js';
 import { shownKey } from '../../base/shown-key.js';
 import { withOtherBackupHint } from '../../tools/backup/backup-error.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
@@ -110,13 +110,13 @@ function cutText(revision: number): string {
 function earlierText(
   { count, example, revisions, stateBeforeGap }: EarlierDeletions,
   { key, rangeEnd }: SourceRange,
-  { connection, sourceFlags }: WriteTarget,
+  { connection, sourceFlags, variables }: WriteTarget,
 ): string {
   const keys = prefixEnd(key).equals(rangeEnd) ? { key, isPrefix: true } : {};
   const words = revertWords(revisions, { ...keys, connection: [...sourceFlags, ...connection] });
   const lines = [
     `Deleted earlier, and not restored: ${counted(count, 'key')} (${shownKey(example)}${count > 1 ? ', ...' : ''})`,
-    revisions.length > 0 && `to restore them too: ${words.map(shellWord).join(' ')}`,
+    revisions.length > 0 && `to restore them too: ${etcdkitLine(words, variables)}`,
     stateBeforeGap &&
       `--rev ${stateBeforeGap} restores those whose deletion is in a gap of the history`,
   ];

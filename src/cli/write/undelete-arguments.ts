@@ -19,6 +19,7 @@ import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-f
 import { OBJECT_FLAGS } from '../kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../sources/log-flags.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { doubtFailure, lineOfReading } from './other-reading.js';
 import { INCOMPLETE_FLAG, WRITE_FLAGS } from './write-target.js';
 
@@ -127,7 +128,11 @@ export function undeleteRange({ flags }: UndeleteInput, asked: UndeleteArguments
 }
 
 /** Returns the refusal of a command line that is in doubt, with the state before each reading. */
-export function undeleteDoubt(error: DoubtfulChangesError, input: UndeleteInput): CommandFailure {
+export function undeleteDoubt(
+  error: DoubtfulChangesError,
+  input: UndeleteInput,
+  terminal: Terminal,
+): CommandFailure {
   const { positionals } = input;
   return doubtFailure(error, ({ first }, more) => {
     const reading = {
@@ -135,7 +140,7 @@ export function undeleteDoubt(error: DoubtfulChangesError, input: UndeleteInput)
       added: [`--rev=${first - 1}`, ...more],
       without: ['since', 'time', 'until'],
     };
-    return lineOfReading('undelete', UNDELETE_FLAGS, input, reading);
+    return lineOfReading('undelete', UNDELETE_FLAGS, input, reading, terminal);
   });
 }
 

@@ -1,6 +1,6 @@
+import { etcdkitLine, type ShellVariables } from '../../base/command-variables.js';
 import { repeatedValue } from '../../base/flags/secret-flags.js';
 import { prefixEnd } from '../../base/key-range.js';
-import { shellWord } from '../../base/shell-word.js';
 import { type CommandLine, givenFlags } from '../args/flag-set.js';
 import { meansPrefix } from '../args/key-or-prefix.js';
 import { CONNECTION_FLAGS, CONTEXT_FLAGS, GLOBAL_FLAGS } from '../catalog/global-flags.js';
@@ -17,6 +17,8 @@ export interface DeletionCommand {
   readonly flags: DelFlags & Readonly<Record<string, unknown>>;
   readonly given: ReadonlySet<string>;
   readonly positionals: readonly string[];
+  /** The variables that were emptied for it. */
+  readonly variables: ShellVariables;
 }
 
 /**
@@ -29,20 +31,20 @@ export function undeleteCommand(
   revision: number,
   timelineFlags: readonly string[] = [],
 ): string {
+  const { flags, positionals, variables } = deletion;
   // Only `revert` checks that no restore has given the revision to another change since.
   if (timelineFlags.length > 0) {
     const options = ['--rev', `${revision}`, ...connectionFlags(deletion), ...timelineFlags];
     // Without a prefix, `revert` reads all keys, which the user may have no right to do.
     const prefix = deletedPrefix(deletion);
-    if (prefix === '') return commandLine('revert', options, []);
-    return commandLine('revert', ['--prefix', ...options], [prefix]);
+    if (prefix === '') return commandLine('revert', options, [], variables);
+    return commandLine('revert', ['--prefix', ...options], [prefix], variables);
   }
-  const { flags, positionals } = deletion;
   const fromKey = flags['from-key'] ? ['--from-key'] : [];
   const [key = ''] = positionals;
   const prefix = flags.prefix && key !== '' && !meansPrefix(key, false) ? ['--prefix'] : [];
   const options = [...connectionFlags(deletion), ...prefix, ...fromKey, '--rev', `${revision - 1}`];
-  return commandLine('undelete', options, positionals);
+  return commandLine('undelete', options, positionals, variables);
 }
 
 /** Returns a prefix that all deleted keys have. It may be empty. */
@@ -59,17 +61,19 @@ function deletedPrefix({ flags, positionals: [key = '', end] }: DeletionCommand)
 
 /** Returns the command that imports the saved keys from a file. */
 export function importCommand(deletion: DeletionCommand, path: string): string {
-  return commandLine('import', connectionFlags(deletion), [path]);
+  return commandLine('import', connectionFlags(deletion), [path], deletion.variables);
 }
 
-function commandLine(
+/** Returns a command line whose arguments come before its flags, unless they look like flags. */
+export function commandLine(
   command: string,
   options: readonly string[],
   positionals: readonly string[],
+  variables: ShellVariables,
 ): string {
   const isPlain = positionals.every((word) => !word.startsWith('-'));
   const words = isPlain ? [...positionals, ...options] : [...options, '--', ...positionals];
-  return `etcdkit ${command} ${words.map(shellWord).join(' ')}`;
+  return etcdkitLine([command, ...words], variables);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { emptiedIn, type ShellVariables } from '../../base/command-variables.js';
 import { boolFlag } from '../../base/flags/declaration.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
@@ -61,6 +62,8 @@ export interface WriteTarget
   readonly callOptions: () => CallOptions;
   /** The flags with which another command reaches the cluster, and decodes its values. */
   readonly connection: readonly string[];
+  /** The variables that such a command must empty. */
+  readonly variables: ShellVariables;
   /** The flags, such as `--from`, with which another command reads the same history. */
   readonly sourceFlags: readonly string[];
   readonly decoding: DecodeOptions;
@@ -113,6 +116,7 @@ export async function writeTarget(
     }),
     callOptions,
     connection,
+    variables: emptiedIn(terminal.environment),
     undoTimeline: () => undoTimeline(session, client, terminal),
     showsUndo: flags['write-out'] === 'json' || terminal.errorIsTerminal,
     sourceFlags: sourceWords(input),

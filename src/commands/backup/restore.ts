@@ -1,3 +1,4 @@
+import { emptiedIn, etcdkitWords } from '../../base/command-variables.js';
 import type { LogLevel } from '../../base/logger.js';
 import { isLatest, type RestoreWords } from '../../base/recovery-target.js';
 import { shellWord } from '../../base/shell-word.js';
@@ -86,7 +87,8 @@ export default class BackupRestore extends RestoreCommand {
     this.checkFlags(flags);
     checkRestoreFlags(input);
     await requireDirectoryName(this.parsedArguments, terminal);
-    const words = restoreWords('etcdkit backup restore', this.argv, flags);
+    const program = etcdkitWords(input.given, emptiedIn(terminal.environment));
+    const words = restoreWords([...program, 'backup', 'restore'], this.argv, flags);
     if (dataTargetOf(input) === 'cluster') return this.#intoCluster(input, named, words);
     // A restore into files accepts any format of `-w`, and prints plain text for all but JSON.
     const options = sourceOptions({

@@ -49,7 +49,7 @@ export default class SnapshotRestore extends RestoreCommand {
       format: this.format,
       state: chosenState(flags),
     });
-    const words = restoreWords(`${this.invocation.program} snapshot restore`, this.argv, flags);
+    const words = restoreWords([this.invocation.program, 'snapshot', 'restore'], this.argv, flags);
     const member = { kind: 'member', ...memberOf(flags), recordedMembers: 'ignore' } as const;
     const options = this.restoreOptions(flags);
     const keptPrefix = await keptPrefixFor(member.directory, options);

@@ -1,6 +1,6 @@
 import { argumentText } from '../../base/argument-bytes.js';
 import { startsWith } from '../../base/bytes.js';
-import { shellWord } from '../../base/shell-word.js';
+import { etcdkitLine, type ShellVariables } from '../../base/command-variables.js';
 
 /*
  * Builds the `etcdkit revert --rev=...` command that is printed after a write, with which the user
@@ -16,7 +16,7 @@ export interface RevertWordsOptions {
   readonly connection?: readonly string[] | undefined;
 }
 
-/** Returns the words of the command that takes revisions back. They are not quoted. */
+/** Returns the arguments of `etcdkit` that take revisions back. They are not quoted. */
 export function revertWords(
   revisions: readonly number[],
   { key, isPrefix, connection = [] }: RevertWordsOptions = {},
@@ -32,7 +32,7 @@ export function revertWords(
   const operand = word.startsWith('-') ? ['--', word] : [word];
   const prefixFlag = word.endsWith('/') ? [] : ['--prefix'];
   const only = word === '' ? [] : isPrefix ? [...prefixFlag, ...operand] : ['--exact', '--', word];
-  return ['etcdkit', 'revert', `--rev=${list.join()}`, ...connection, ...only];
+  return ['revert', `--rev=${list.join()}`, ...connection, ...only];
 }
 
 /**
@@ -94,12 +94,12 @@ export class Undo {
    * Returns the command, or undefined if nothing was written. The last writes are taken back first,
    * so that the undo of a rename restores the old key before it deletes the new one.
    */
-  command(flags: readonly string[] = []): string | undefined {
+  command(flags: readonly string[] = [], variables: ShellVariables = {}): string | undefined {
     const connection = this.takesLeased ? [...flags, '--take-leased'] : flags;
     const lines = this.#scopes
       .filter(({ revisions }) => revisions.size > 0)
       .map((scope) => revertWords([...scope.revisions], { ...scope, connection }))
-      .map((words) => words.map(shellWord).join(' '));
+      .map((words) => etcdkitLine(words, variables));
     return lines.reverse().join(' && ') || undefined;
   }
 

@@ -369,7 +369,7 @@ it.each([
 });
 
 it('an undo joins revisions, and has a command for each permitted prefix that was written', async () => {
-  expect(revertWords([10, 3, 9, 3, 5]).join(' ')).toBe('etcdkit revert --rev=3,5,9..10');
+  expect(revertWords([10, 3, 9, 3, 5]).join(' ')).toBe('revert --rev=3,5,9..10');
   const undo = new Undo(async (prefix) => /^(long\/app\/|-x|unused)/.test(String(prefix)));
   const keys = words('long/app/1 long/app/2 -x k k2 unused').map((key) => Buffer.from(key));
   await undo.prepare(keys.map((key) => ({ key })));

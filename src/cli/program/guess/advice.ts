@@ -4,6 +4,7 @@
  * this file decides whether to show them, and words the advice. A suggested line is never run.
  */
 
+import type { ShellVariables } from '../../../base/command-variables.js';
 import { errorMessage } from '../../../base/errors.js';
 import { withoutPrivateKeys } from '../../../base/private-keys.js';
 import { shellWord } from '../../../base/shell-word.js';
@@ -24,6 +25,8 @@ interface FailedLine {
   readonly found: FoundCommand | undefined;
   readonly commands: ManifestCommands;
   readonly width: number;
+  /** The variables that a suggested line must empty. */
+  readonly variables: ShellVariables;
 }
 
 /**
@@ -58,7 +61,8 @@ export async function wrongLineReport(
  */
 export async function adviceAfterFailure(error: unknown, failed: FailedLine): Promise<string> {
   const command = failed.commands[failed.found?.node.id ?? ''];
-  const readings = command && linesOfReadings(error, command, failed.found?.argv ?? []);
+  const readings =
+    command && linesOfReadings(error, command, failed.found?.argv ?? [], failed.variables);
   if (readings) return readings;
   const asKey = await keyTakenAsFile(error, failed);
   if (asKey !== '') return asKey;
@@ -79,8 +83,9 @@ export async function adviceAfterFailure(error: unknown, failed: FailedLine): Pr
   return abbreviation + correctionsText(corrections, failed);
 }
 
-function correctionsFor({ argv, found, commands }: FailedLine): Promise<Correction[]> {
-  return correctionsOf(argv, commands, found?.node.id === undefined ? 0 : found.path.length - 1);
+function correctionsFor({ argv, found, commands, variables }: FailedLine): Promise<Correction[]> {
+  const commandWords = found?.node.id === undefined ? 0 : found.path.length - 1;
+  return correctionsOf(argv, commands, commandWords, variables);
 }
 
 function correctionsText(corrections: readonly Correction[], failed: FailedLine): string {

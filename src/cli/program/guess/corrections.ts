@@ -5,6 +5,7 @@
  * the most points win.
  */
 
+import type { ShellVariables } from '../../../base/command-variables.js';
 import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
 import {
   declaredFlags,
@@ -50,6 +51,13 @@ interface Name {
   readonly bias: number;
 }
 
+/** What is the same for all comparisons of one line. */
+interface Search {
+  readonly vocabulary: ReadonlySet<string>;
+  readonly commandWords: number;
+  readonly variables: ShellVariables;
+}
+
 const MAX_CORRECTIONS = 3;
 /** Points that a candidate loses if the command has no counterpart for a typed flag or argument. */
 const UNEXPLAINED = 8;
@@ -67,6 +75,7 @@ export async function correctionsOf(
   argv: readonly string[],
   commands: ManifestCommands,
   commandWords = 0,
+  variables: ShellVariables = {},
 ): Promise<Correction[]> {
   const offered = Object.values(commands).filter(
     ({ programs, hidden }) => programs.includes('etcdkit') && !hidden,
@@ -81,8 +90,11 @@ export async function correctionsOf(
       .filter(({ phrase, isOwnName }) => mayMatch(phrase, words, { isOwnName, vocabulary }))
       .flatMap(
         (name) =>
-          candidateOf(name, words, allFlags(name.command, ofServer), vocabulary, commandWords) ??
-          [],
+          candidateOf(name, words, allFlags(name.command, ofServer), {
+            vocabulary,
+            commandWords,
+            variables,
+          }) ?? [],
       ),
   );
   const most = Math.max(...candidates.map(({ points }) => points));
@@ -148,8 +160,7 @@ function candidateOf(
   { command, phrase, isOwnName, bias }: Name,
   argv: readonly string[],
   flags: Flags,
-  vocabulary: ReadonlySet<string>,
-  commandWords: number,
+  { vocabulary, commandWords, variables }: Search,
 ): Candidate | undefined {
   const typed = readTypedLine(argv, flags, phrase.flags);
   const match = matchPhrase(phrase, typed, { isOwnName, vocabulary });
@@ -178,7 +189,7 @@ function candidateOf(
   return {
     command,
     isOwnName,
-    line: meantLine(command, phrase, typed, match, isRightCommand),
+    line: meantLine(command, phrase, typed, match, isRightCommand, variables),
     explanation: phrase.explanation,
     isRewritten: phrase.meant !== undefined,
     unknownFlags,

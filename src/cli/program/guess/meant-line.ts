@@ -3,6 +3,7 @@
  * found the command that was meant. Passwords are left out of it, because errors end up in logs.
  */
 
+import { etcdkitWords, type ShellVariables } from '../../../base/command-variables.js';
 import { repeatedValue } from '../../../base/flags/secret-flags.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
@@ -32,15 +33,17 @@ export function meantLine(
   line: TypedLine,
   match: Match,
   isRightCommand: boolean,
+  variables: ShellVariables,
 ): string {
   const flags = line.flags.flatMap((flag) => supported(flag, command));
   const own =
     phrase.meant === undefined
       ? withMissingArguments(command, match.rest, line, !isRightCommand)
-      : fill(withoutOverridden(phrase.meant, flags), match, flags);
+      : fill(withoutOverridden(phrase.meant, flags), match, flags, variables);
   const words = command.id === 'user:add' ? own.map(withoutPassword) : own;
   const tail = line.tail.map((word) => shellWord(withoutUrlSecrets(word)));
-  return ['etcdkit', ...command.id.split(':'), ...words, ...flags.map(flagText), ...tail].join(' ');
+  const name = [...programWords(flags, variables), ...command.id.split(':')];
+  return [...name, ...words, ...flags.map(flagText), ...tail].join(' ');
 }
 
 /** Replaces an output format of another tool by the nearest one of the command. */
@@ -68,12 +71,17 @@ function withoutOverridden(meant: readonly string[], flags: readonly MeantFlag[]
  * Replaces the placeholders in the phrase's words by the typed values. `NEW_LEASE` becomes a shell
  * command that grants a lease and yields its id, because etcd has no TTL for a single key.
  */
-function fill(meant: readonly string[], { values }: Match, flags: readonly MeantFlag[]): string[] {
+function fill(
+  meant: readonly string[],
+  { values }: Match,
+  flags: readonly MeantFlag[],
+  variables: ShellVariables,
+): string[] {
   return meant.map((word) => {
     if (word === 'NEW_LEASE') {
-      const cluster = flags.filter(({ name }) => CLUSTER_FLAGS.includes(name)).map(flagText);
-      const grant = ['etcdkit lease grant', values.get('SECONDS'), ...cluster].join(' ');
-      return `"$(${grant} | cut -d' ' -f2)"`;
+      const cluster = flags.filter(({ name }) => CLUSTER_FLAGS.includes(name));
+      const grant = [...programWords(cluster, variables), 'lease grant', values.get('SECONDS')];
+      return `"$(${[...grant, ...cluster.map(flagText)].join(' ')} | cut -d' ' -f2)"`;
     }
     return isPlaceholder(word) ? shellWord(values.get(word) ?? word) : word;
   });
@@ -110,6 +118,12 @@ export function maxArguments({ usage }: ManifestCommand): number {
   if (/\.\.|\[arguments\]/.test(usage)) return Infinity;
   const positional = usage.replace(/\[(options|flags[^\]]*)\]|\(.*\)|--\S+ <[^>]*>/g, '');
   return positional.match(/<[^>]*>|\[[^\]]*\]|\b(PATH|KEY|pageid|itemid)\b/g)?.length ?? 0;
+}
+
+/** Returns `etcdkit`, after the variables that a line with these flags must empty. */
+export function programWords(flags: readonly MeantFlag[], variables: ShellVariables): string[] {
+  const names = flags.map(({ name }) => name);
+  return etcdkitWords(names, variables);
 }
 
 export function flagText({ name, spelling, value, secret }: MeantFlag): string {

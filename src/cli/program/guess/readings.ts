@@ -3,6 +3,7 @@
  * writes the typed line once for each reading, ready to paste.
  */
 
+import type { ShellVariables } from '../../../base/command-variables.js';
 import { AmbiguousValueError } from '../../../base/duration.js';
 import { isError } from '../../../base/errors.js';
 import { shownText } from '../../../base/shown-key.js';
@@ -21,15 +22,16 @@ export function linesOfReadings(
   error: unknown,
   command: ManifestCommand,
   argv: readonly string[],
+  variables: ShellVariables,
 ): string {
   if (!isError(error)) return '';
   if (!(error instanceof AmbiguousValueError || error instanceof AmbiguousCluster))
-    return linesOfReadings(error.cause, command, argv);
+    return linesOfReadings(error.cause, command, argv, variables);
   const declared = { ...PROGRAMS.etcdkit.globalFlags, ...declaredFlags(command.flags) };
   const typed = readTypedLine(argv, declared, []);
   const { flags } = typed;
   const lineWith = (meant: MeantFlag[]): string =>
-    lineText(command.id.replaceAll(':', ' '), { ...typed, flags: meant });
+    lineText(command.id.replaceAll(':', ' '), { ...typed, flags: meant }, variables);
   if (error instanceof AmbiguousValueError) {
     const rewritten = error.readings.map((rewrite) =>
       flags.map((flag) =>

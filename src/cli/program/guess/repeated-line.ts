@@ -1,7 +1,9 @@
+import { emptiedIn, type ShellVariables } from '../../../base/command-variables.js';
 import type { Flags } from '../../../base/flags/declaration.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
-import { flagText, withoutPassword } from './meant-line.js';
+import type { Terminal } from '../../terminal/terminal.js';
+import { flagText, programWords, withoutPassword } from './meant-line.js';
 import { readTypedLine, type TypedLine } from './typed-line.js';
 
 /**
@@ -14,20 +16,21 @@ export function repeatedLine(
   argv: readonly string[],
   declared: Flags,
   flag: string,
+  { environment }: Terminal,
 ): string {
   const typed = readTypedLine(argv, declared, []);
-  return lineText(command, typed, [flag]);
+  return lineText(command, typed, emptiedIn(environment), [flag]);
 }
 
 /** Writes out a line that was read, without its secrets. `added` are words after its flags. */
 export function lineText(
   command: string,
   { words, flags, tail }: Pick<TypedLine, 'words' | 'flags' | 'tail'>,
+  variables: ShellVariables,
   added: readonly string[] = [],
 ): string {
   const shown = (word: string): string => shellWord(withoutUrlSecrets(word));
   const own = (command === 'user add' ? words.map(withoutPassword) : words).map(shown);
-  return ['etcdkit', command, ...own, ...flags.map(flagText), ...added, ...tail.map(shown)].join(
-    ' ',
-  );
+  const name = [...programWords(flags, variables), command];
+  return [...name, ...own, ...flags.map(flagText), ...added, ...tail.map(shown)].join(' ');
 }
