@@ -3,6 +3,10 @@
  * checkout. It goes by the file's contents: to `npm sbom`, bundled packages are development tools.
  *
  *   node scripts/bill-of-materials.js package|archive|image FILE
+ *
+ * A bill lists the installed and bundled npm packages, Node.js, and the image's system packages, but
+ * not the libraries that are compiled into them. That of the npm package lacks indirect dependencies,
+ * which npm chooses when it installs.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';

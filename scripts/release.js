@@ -6,7 +6,11 @@
  *   node scripts/release.js [--to DIRECTORY] [--tag vVERSION] [--tested]
  *
  * The default is release/VERSION. With --tag it refuses any other version. It begins with the full
- * run of the tests, unless --tested says that this commit has passed it.
+ * run of the tests, unless --tested says that this commit has passed it. That run needs Debian 12
+ * and Go. No container engine or image registry is needed.
+ *
+ * The package is toured outside the checkout, the archive on glibc 2.28, and the image without root.
+ * The archive and the image get the Node.js that runs this script.
  */
 import { execFileSync } from 'node:child_process';
 import {

@@ -6,7 +6,7 @@
  *   node scripts/tour.js --prepare SYSTEM...  only installs the runtimes
  *
  * With --no-build, dist/ is used as it is. --package, --archive and --image name files to tour in
- * place of new ones.
+ * place of new ones. Node.js 26 does not start in Debian 12's Wine 8, so `wine` fails there.
  */
 import { spawnSync } from 'node:child_process';
 import {

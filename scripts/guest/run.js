@@ -1,11 +1,20 @@
 /**
- * Follows the guides in a Debian guest. See docs/contributing.md.
+ * Makes a Debian 12 from Debian's packages, boots it in QEMU, installs the archive and follows the
+ * guides, whose commands `manual.js` reads from docs/.
  *
  *   node scripts/guest/run.js [TRIAL...]
  *     --archive FILE, --image FILE  use these instead of building them
  *     --work DIRECTORY              keep the disks there, and install an archive only once
  *     --kills N                     how often the trial `crashes` kills QEMU
  *     --inspect                     after a failure, run each line of the input in the guest
+ *
+ * Each trial is a file in trials/, which says what it checks. All together take about 110 minutes of
+ * one core, half of them for `crashes` and a quarter for `rebuild`.
+ *
+ * The host must be Linux on x86-64 with qemu-system-x86, mmdebstrap, fakeroot and e2fsprogs. `pod`
+ * also needs buildah and micromamba, `rebuild` micromamba and Go, and a user other than root
+ * fakechroot. QEMU is an ordinary process, without KVM or a network device, and the guest's disks are
+ * files that the host never mounts. The base system is kept in ~/.cache/etcdkit.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';

@@ -3,6 +3,9 @@
  *
  *     npm run mutate -- [--seed N] [--count N] [--only NAME,...] [AREA...]
  *
+ * The areas are in areas.js. --only tries the named mutants again. A time-out counts only if it
+ * recurs after the tests have passed without the mutant.
+ *
  * Stryker makes the mutants. Its own runner is not used, because that forces Vitest into threads,
  * and does not see the programs that tests start. The work is done in a copy of the checkout.
  */

@@ -1,6 +1,11 @@
 /**
  * Kills QEMU while a member on ext4 and one on XFS are written to and backed up. The host keeps the
- * list of what was acknowledged.
+ * list of what was acknowledged. Both must start with every such write, and every reported backup
+ * must restore. As a control, members with --unsafe-no-fsync must lose writes.
+ *
+ * A killed QEMU loses the guest's memory, and with it what a program has not synced. What the guest's
+ * kernel has sent to a disk survives in the host's cache, flushed or not. So this can find a missing
+ * fsync, but it is no power cut: no disk loses its cache, reorders writes or tears a sector.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
