@@ -208,7 +208,7 @@ export const CLI_LAYERS: Readonly<Record<string, readonly string[]>> = {
   program: ['program'],
 };
 
-/** The only files of `src/tools/backup` that other folders import. See docs/ARCHITECTURE.md. */
+/** The only files of `src/tools/backup` that other folders import, so the rest can change. */
 export const BACKUP_ENTRY_FILES: readonly string[] = [
   'making/back-up.ts',
   'making/due-backup.ts',

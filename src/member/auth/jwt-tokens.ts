@@ -8,6 +8,11 @@ import type { JwtAlgorithm } from './jwt-algorithms.js';
 import type { JwtKeys } from './jwt-keys.js';
 import type { TokenProvider } from './token-provider.js';
 
+/*
+ * Tokens come from `fast-jwt`, because applying a login is synchronous, which rules out `jose`, and
+ * `jsonwebtoken` lacks EdDSA.
+ */
+
 /**
  * Maximum length of a token in characters. Longer tokens are refused. The tokens that this server
  * issues have a few hundred characters.
