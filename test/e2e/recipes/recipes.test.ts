@@ -80,7 +80,7 @@ def test_first_put(etcd, value):
 it("the workflow's last step runs the project's tests with a server", async () => {
   const scripts = { test: 'etcdkit put key value' };
   const shell = await project({ 'package.json': JSON.stringify({ scripts }) });
-  expect(await shell(parse(recipe('workflow')).jobs.test.steps.at(-1).run)).toMatch(/^OK$/m);
+  expect(await shell(parse(recipe('matrix')).jobs.test.steps.at(-1).run)).toMatch(/^OK$/m);
 });
 
 it.skipIf(!hasPythonClient)('a Python test with a fault passes', async () => {
