@@ -51,7 +51,7 @@ export const SNAPSHOT_ROW: Row = {
 /** The follower comes last, because it adds to the history. */
 export const ROWS: readonly Row[] = [
   question('history --since', RECENT_QUESTION, ({ since }) => `history --since=${since}`),
-  question('history --limit 20', RECENT_QUESTION, () => 'history --fields --limit=20'),
+  question('history --fields --limit 20', RECENT_QUESTION, () => 'history --fields --limit=20'),
   question('history -n --actions', ANY_COMMAND, () => `history -n ${DELETED_NAMESPACE} --actions`),
   { title: 'diff --rev', most: ANY_COMMAND, run: diff },
   {

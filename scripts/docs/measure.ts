@@ -1,11 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { availableParallelism, tmpdir, totalmem } from 'node:os';
+import { availableParallelism, cpus, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { Figure } from '../../bench/figures/results.js';
 import type { BenchOptions } from '../../bench/harness/options.js';
-import { figureTable, footprintTable, withFigures } from './figure-tables.js';
+import { figuresOf, figureTable, footprintTable, withFigures } from './figure-tables.js';
 import { withHeadlines } from './headline-figures.js';
 
 const PAGE = 'docs/performance.md';
@@ -68,8 +68,11 @@ export function measure(args: readonly string[]): void {
     ];
     const { options, figures } = runBench([...own.split(' '), ...programs, ...positionals]);
     const shown = figures.filter(({ title }) => without?.test(title) !== true);
-    const text = `${format(shown)}\n\n${conditions(options)}`;
-    const page = withFigures(readFileSync(PAGE, 'utf8'), name, text);
+    const before = readFileSync(PAGE, 'utf8');
+    const method = conditions(options);
+    if (figuresOf(before, 'conditions').trim() !== method)
+      console.warn('the page states one method, which has changed: measure all its figures again');
+    const page = withFigures(withFigures(before, name, format(shown)), 'conditions', method);
     writeFileSync(PAGE, page);
     writeFileSync('README.md', withHeadlines(readFileSync('README.md', 'utf8'), page));
     console.log(`wrote the table ${name} into ${PAGE}`);
@@ -92,7 +95,8 @@ function runBench(args: readonly string[]): { options: BenchOptions; figures: Fi
 
 function conditions({ etcd, runs }: BenchOptions): string {
   const version = /\d+\.\d+\.\d+/.exec(execFileSync(etcd, ['--version']).toString())?.[0];
-  const machine = `${availableParallelism()} cores and ${Math.round(totalmem() / 2 ** 30)} GiB`;
+  const cores = `${availableParallelism()} cores (${cpus()[0]?.model})`;
+  const machine = `${cores} and ${Math.round(totalmem() / 2 ** 30)} GiB`;
   const kind = runs === 1 ? 'One run' : `Medians of ${runs} runs`;
   return `${kind} beside etcd ${version}, with Node.js ${process.versions.node}, on ${machine}.`;
 }
