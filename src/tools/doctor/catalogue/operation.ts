@@ -9,7 +9,7 @@ export const OPERATION_VERDICTS = {
   },
   'invalid-limits': {
     severity: 'warning',
-    summary: 'A member has rejected its limits file',
+    summary: 'An etcdkit member has rejected its limits file',
     remedy: 'says which line to correct',
   },
   'clock-differs': {
@@ -41,13 +41,13 @@ export const OPERATION_VERDICTS = {
   },
   'copy-lags': {
     severity: 'warning',
-    summary: 'A standby cluster is over 5 seconds behind its source, or cannot follow it',
+    summary: 'An etcdkit standby is over 5 seconds behind its source, or cannot follow it',
     remedy: 'fails over from a source that is gone',
   },
   'saved-copy': {
     severity: 'warning',
     summary:
-      'A standby cluster has [copied its source again](join-follow-mirror.md#when-the-source-comes-back-changed), and holds the earlier copy',
+      'An etcdkit standby has [copied its source again](join-follow-mirror.md#when-the-source-comes-back-changed), and holds the earlier copy',
     remedy: 'compares that copy with the cluster',
   },
 } satisfies Declarations;

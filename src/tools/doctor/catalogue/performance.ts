@@ -39,7 +39,8 @@ export const PERFORMANCE_VERDICTS = {
   },
   'limit-refusals': {
     severity: 'warning',
-    summary: 'A rule in the limits file refused requests of other clients during the examination',
+    summary:
+      "An etcdkit member's limits file refused requests of other clients during the examination",
     remedy: 'names the rule, and lists the clients',
   },
   'member-paused': {
@@ -104,7 +105,7 @@ export const PERFORMANCE_VERDICTS = {
   'leaked-leases': {
     severity: 'warning',
     summary:
-      'At least 1,000 leases, and a tenth of all, have no key, and are ten times as many as the clients that keep leases alive. Those with a TTL of up to a minute count only while they are renewed. For a user who may not list them, the leases since the start of a member count',
+      'At least 1,000 leases, and a tenth of all, have no key, and are ten times as many as the clients that keep leases alive. Those with a TTL of up to a minute count only while they are renewed',
     remedy: 'names their TTL, and finds who granted them',
   },
   'leaked-watchers': {
