@@ -56,7 +56,7 @@ const EXAMPLES_BY_TASK: Readonly<Record<string, readonly Example[]>> = {
 const CONNECTIONS: readonly (readonly [flag: string, meaning: string])[] = [
   ['--endpoints HOST:PORT', "with etcdctl's other flags, or its ETCDCTL_* variables"],
   ['--kubeadm', 'to the etcd of this Kubernetes node, as root'],
-  ['--context NAME', 'with the settings that "etcdkit context add" has stored'],
+  ['--context NAME', 'with the settings that "etcdkit context set" has stored'],
 ];
 
 /** Returns the page of `etcdkit --help`, which has at most 50 rows of 80 columns. */

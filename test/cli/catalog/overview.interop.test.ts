@@ -65,6 +65,13 @@ describe('etcdkit --help', () => {
     expect(commandsOf(page)).toEqual(expect.arrayContaining(ofFirstScreen));
   });
 
+  it('points to commands that exist', async () => {
+    const page = await printed('etcdkit', ['--help'], false);
+    const named = page.match(/(?<=(: |")etcdkit )[a-z][a-z -]+/g) ?? [];
+    expect(named).toHaveLength(3);
+    for (const line of named) await printed('etcdkit', [...line.split(' '), '--help'], false);
+  });
+
   it.skipIf(!hasRealEtcd)('has commands that work on etcd, and write what it says', async () => {
     const cwd = await tempDir();
     await writeFile(join(cwd, 'test.sh'), '#!/bin/sh\ntest -n "$ETCDCTL_ENDPOINTS"\n', {
