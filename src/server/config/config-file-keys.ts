@@ -18,7 +18,7 @@ export function fileKeys(flags: Flags): FileKey[] {
   );
 }
 
-/** Maps each key to a flag or to a nested section. */
+/** Maps each key, in lower case, to a flag or to a nested section. */
 type Section = Map<string, FileKey | Section>;
 
 export interface FileSettings {
@@ -67,7 +67,7 @@ function isEmpty(value: YamlValue): boolean {
 function sectionsOf(keys: readonly FileKey[]): Section {
   const root: Section = new Map();
   for (const key of keys) {
-    const path = key.path.split('.');
+    const path = key.path.toLowerCase().split('.');
     const last = path.pop() ?? '';
     let section = root;
     for (const name of path) {

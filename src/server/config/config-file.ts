@@ -7,6 +7,7 @@ import { parseGoDuration } from '../../base/go-format.js';
 import { decodeError, isNull, jsonType } from './config-file-error.js';
 import { type FileKey, fileKeys, findSettings, warnIgnored } from './config-file-keys.js';
 import type { DeferredLog } from './deferred-log.js';
+import { refuseMisplacedLists } from './ignored-revocation.js';
 import { tolerateRetired } from './retired-flags.js';
 import type { Settings } from './settings.js';
 import { INT64, MAX_UINT32, ORIGINS, UINT32, UINT64, UNIQUE_LIST, URLS } from './value-types.js';
@@ -75,6 +76,7 @@ export function applyConfigFile(
       tolerateRetired(key.name, error, logs);
     }
   }
+  if (dialect === undefined) refuseMisplacedLists(inFile, settings);
   const peerSection = root.entries.get(PEER_SECTION);
   // etcd rejects an empty peer section, although it ignores all other empty sections.
   if (peerSection !== undefined && isNull(peerSection) && !dialect?.acceptsEmptyPeerSection)

@@ -19,6 +19,7 @@ import {
   environmentName,
   refuseUnknownBackupVariables,
 } from './environment.js';
+import { ignoredListError, isRevocationFlag } from './ignored-revocation.js';
 import { translateRetiredFlags } from './retired-flags.js';
 import { buildServerConfig, type ServerConfig } from './server-config.js';
 import { type FlagName, Settings } from './settings.js';
@@ -247,7 +248,7 @@ function versionText(build: BuildInfo): string {
  * As in etcd, a configuration file replaces all flags and variables. Warns of those that would have
  * changed a setting. Their values are not logged, because they may be secret.
  * @param file the settings of the file
- * @throws Error for those that decide which cluster the member belongs to
+ * @throws Error for those that decide which cluster the member belongs to, or revoke certificates
  */
 function checkBesideFile(
   file: Settings,
@@ -260,19 +261,22 @@ function checkBesideFile(
   const variables = new Settings();
   for (const [name, flag] of Object.entries<Flag>(file.declared)) {
     if (NOT_SETTINGS.has(name)) continue;
-    const list = DECISIVE.has(name) ? decisive : ignored;
+    const report = (spelling: string): void => {
+      if (isRevocationFlag(name)) throw ignoredListError(spelling, name);
+      (DECISIVE.has(name) ? decisive : ignored).push(spelling);
+    };
     const differs = ({ values }: Settings) =>
       !(flag.secret ? isSameValue : isDeepStrictEqual)(values[name], file.values[name]);
-    if (typed.given.has(name) && differs(typed)) list.push(`--${name}`);
+    if (typed.given.has(name) && differs(typed)) report(`--${name}`);
     const text = environment[environmentName(name)] ?? '';
     if (text === '') continue;
     try {
       variables.set({ name, spelling: name, flag }, text);
-      if (differs(variables)) list.push(environmentName(name));
+      if (!differs(variables)) continue;
     } catch {
       // A value that cannot be read is not that of the file either.
-      list.push(environmentName(name));
     }
+    report(environmentName(name));
   }
   if (decisive.length > 0) {
     throw new Error(

@@ -37,7 +37,8 @@ export const SECURITY = {
   }),
   'client-crl-file': valueFlag('string', '', 'Revocation list of client certificates.', {
     since: '3.3',
-    yaml: false,
+    // etcd has no key for it in the usual section, but reads the fields of its Go struct by name.
+    yaml: 'ClientTLSInfo.CRLFile',
   }),
   'client-cert-allowed-hostname': valueFlag(
     LIST,
@@ -77,7 +78,7 @@ export const SECURITY = {
   }),
   'peer-crl-file': valueFlag('string', '', 'Revocation list of peer certificates.', {
     since: '3.3',
-    yaml: false,
+    yaml: 'PeerTLSInfo.CRLFile',
   }),
   'peer-cert-allowed-cn': valueFlag(LIST, '', 'Common names allowed in peer certificates.', {
     since: '3.3',

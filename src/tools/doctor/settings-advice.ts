@@ -43,6 +43,8 @@ function written(syntax: SettingSyntax, name: string, value: string): string {
   // YAML takes a name such as `1` or `n` for a number or a boolean, which etcd refuses.
   const isPlain = name !== 'name' && /^[\w/][\w./:=,-]*[\w/]$|^\w$/.test(value);
   const scalar = isPlain ? value : JSON.stringify(value);
+  if (name === 'client-crl-file') return `CRLFile: ${scalar} under ClientTLSInfo`;
+  if (name === 'peer-crl-file') return `CRLFile: ${scalar} under PeerTLSInfo`;
   const [, peer, key] = TLS_SETTING.exec(name) ?? [];
   if (key === undefined) return `${name}: ${scalar}`;
   return `${key}: ${scalar} under ${peer ? 'peer' : 'client'}-transport-security`;
