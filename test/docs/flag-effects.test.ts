@@ -1,26 +1,21 @@
+import { matchesGlob } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { Flag } from '../../src/base/flags/declaration.js';
+import { FEATURE_GATES } from '../../src/server/config/feature-gates.js';
 import { SERVER_FLAGS } from '../../src/server/config/flag-table.js';
 import { parseServerConfig } from '../../src/server/config/parse-server-config.js';
+import { RETIRED_FLAGS, successorOf } from '../../src/server/config/retired-flags.js';
 import type { ServerConfig } from '../../src/server/config/server-config.js';
 import { GATES, ORIGINS, URLS } from '../../src/server/config/value-types.js';
 import { sourceFiles } from '../repository/sources.js';
-import { differences } from './features.js';
+import { compatibilityRows, differences } from './features.js';
+import { codeSpans } from './markdown.js';
 
 type FlagSpec = Flag & { readonly name: string };
 
 const FLAG_SPECS = Object.entries<Flag>(SERVER_FLAGS).map(
   ([name, flag]): FlagSpec => ({ ...flag, name }),
 );
-
-/** Flags that change no field of {@link ServerConfig}. */
-const WITHOUT_SETTING = new Set([
-  'config-file',
-  'version',
-  'logger',
-  // Node always sets SO_REUSEADDR.
-  'socket-reuse-address',
-]);
 
 /** Non-default values for the flags that do not accept the value in {@link KIND_VALUES}. */
 const VALUES: Readonly<Record<string, string>> = {
@@ -33,6 +28,7 @@ const VALUES: Readonly<Record<string, string>> = {
   'follow-user': 'other:password',
   join: '127.0.0.1:7',
   'join-user': 'other:password',
+  logger: 'capnslog',
   'tls-min-version': 'TLS1.3',
   'tls-max-version': 'TLS1.2',
   'log-outputs': 'stdout',
@@ -97,8 +93,10 @@ function otherValue({ name, kind, defaultText, valueType }: FlagSpec): string {
   return VALUES[name] ?? ofType ?? '7';
 }
 
+const parse = (argv: readonly string[]) => parseServerConfig(argv, {}, () => 'name: from-file');
+
 function configOf(argv: readonly string[]): ServerConfig {
-  const parsed = parseServerConfig(argv, {}, () => '');
+  const parsed = parse(argv);
   if (parsed.kind === 'config') return parsed.config;
   throw new Error(`${argv.join(' ')}: ${JSON.stringify(parsed.logs.at(-1)) ?? parsed.stderr}`);
 }
@@ -136,13 +134,43 @@ function isRead(field: string): boolean {
   return new RegExp(`[cC]onfig\\.${field}\\b`).test(serverCode);
 }
 
-const unused = differences('flag', 'no effect');
+function hasEffect(spec: FlagSpec): boolean {
+  const alone = parse([`--${spec.name}=${otherValue(spec)}`]);
+  const onlyPrints = alone.kind === 'exit' && alone.code === 0;
+  return onlyPrints || changedFields(spec).some(isRead);
+}
 
+const unused = differences('flag', 'no effect');
+const specs = FLAG_SPECS.filter(({ hidden }) => hidden !== true);
+
+// Make no exceptions here: a flag that fails needs an effect, or a row on the page.
 describe('a flag has an effect unless docs/compatibility.md says that it has none', () => {
-  const specs = FLAG_SPECS.filter(
-    ({ name, hidden }) => hidden !== true && !WITHOUT_SETTING.has(name),
-  );
   it.each(specs.map((spec): [string, FlagSpec] => [spec.name, spec]))('--%s', (name, spec) => {
-    expect(changedFields(spec).some(isRead)).toBe(!unused.includes(`--${name}`));
+    expect(hasEffect(spec)).toBe(!unused.includes(`--${name}`));
   });
+
+  it('the help agrees', () => {
+    const admitted = specs.filter(({ description }) => description?.startsWith('Has no effect'));
+    expect(unused).toEqual(expect.arrayContaining(admitted.map(({ name }) => `--${name}`)));
+  });
+});
+
+it('a hidden or retired flag without a successor is named in docs/compatibility.md', () => {
+  const patterns = compatibilityRows
+    .filter(({ section }) => section === 'Flags of older releases')
+    .flatMap(({ cells }) => codeSpans(cells.flag ?? ''))
+    .map((span) => span.replace(/=.*/, ''));
+  const isNamed = (name: string): boolean =>
+    patterns.some((pattern) => matchesGlob(`--${name}`, pattern));
+  const hidden = Object.entries<Flag>({ ...SERVER_FLAGS, ...RETIRED_FLAGS })
+    .filter(([name, { hidden }]) => hidden === true && successorOf(name, 'true') === undefined)
+    .map(([name]) => name);
+  expect(hidden.filter((name) => !isNamed(name))).toEqual([]);
+});
+
+it('a feature gate is read unless docs/compatibility.md says that it has no effect', () => {
+  const unread = Object.keys(FEATURE_GATES).filter(
+    (gate) => !new RegExp(`features\\.${gate}\\b`).test(serverCode),
+  );
+  expect(differences('gate', 'no effect').toSorted()).toEqual(unread.toSorted());
 });
