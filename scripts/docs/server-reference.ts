@@ -1,6 +1,5 @@
 import type { Flags } from '../../src/base/flags/declaration.js';
 import { fileKeys } from '../../src/server/config/config-file-keys.js';
-import { environmentName } from '../../src/server/config/environment.js';
 import { SECTIONS } from '../../src/server/config/flag-table.js';
 import { code, GENERATED, page, prose, table } from './markdown.js';
 
@@ -9,8 +8,9 @@ export function serverReference(): string {
   return page([
     GENERATED,
     '# Server settings',
-    '`etcdkit serve` and `etcd` take each setting from a flag, from a variable, or from the YAML file that `--config-file` names. With a file, flags and variables have no effect. Setting both a flag and its variable is an error, and so is an unknown `ETCD_BACKUP_*` variable. Other unknown variables are logged without their values. A dot in a YAML key stands for one level of nesting.',
-    'Settings marked "etcdkit only" are unknown to etcd. [Compatibility](../compatibility.md#server-flags) says where the others differ from etcd, and lists the [feature gates](../compatibility.md#feature-gates).',
+    'These are the settings of etcdkit\'s server. A real etcd 3.7 has them too, unless they are marked "etcdkit only". [Compatibility](../compatibility.md#server-flags) says where the two differ, and lists the [feature gates](../compatibility.md#feature-gates).',
+    'The flag `--data-dir` is also the variable `ETCD_DATA_DIR`, and so on for all but `--version`. Setting both is an error, and so is an unknown `ETCD_BACKUP_*` variable.',
+    "With `--config-file`, flags and variables have no effect. A key of that YAML file has the flag's name, unless the last column gives another. A dot stands for one level of nesting.",
     ...Object.entries(SECTIONS).flatMap(([title, flags]) => [`## ${title}`, settings(flags)]),
   ]);
 }
@@ -23,9 +23,12 @@ function settings(flags: Flags): string {
       code(`--${name}`),
       code(defaultText),
       prose(description) + (since === undefined ? ' (etcdkit only)' : ''),
-      // The server ignores ETCD_VERSION.
-      name === 'version' ? '' : code(environmentName(name)),
-      code(keys.get(name) ?? ''),
+      keyCell(name, keys.get(name)),
     ]);
-  return table(['flag', 'default', 'meaning', 'variable', 'YAML key'], rows);
+  return table(['flag', 'default', 'meaning', 'YAML key'], rows);
+}
+
+function keyCell(name: string, path: string | undefined): string {
+  if (path === undefined) return 'none';
+  return path === name ? '' : code(path);
 }
