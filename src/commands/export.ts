@@ -53,6 +53,7 @@ export default class Export extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Migrates a data directory from etcdkit to etcd';
   static override description =
     'Converts a data directory of etcdkit into a new one for etcd 3.4 or later. The server must be stopped. The result is the same member of the same cluster, with all keys, revisions, leases, users and roles. It is checked before it gets its final name; the old directory is not changed. A database that is known not to match its WAL is refused: salvage it instead.';
+  static override knownAs = ['export --from=DATA_DIR --to=NEW_DIR => DATA_DIR NEW_DIR'];
   static override usage = 'export <data-dir> <output dir> [options]';
   static override examples = ['<%= config.bin %> export default.etcd for-etcd'];
   static override section: Section = 'Cluster maintenance commands';

@@ -67,8 +67,7 @@ export async function adviceAfterFailure(error: unknown, failed: FailedLine): Pr
   const asKey = await keyTakenAsFile(error, failed);
   if (asKey !== '') return asKey;
   const code = error instanceof CommandFailure ? error.exitCode : undefined;
-  const words = failed.found?.path.slice(1).map(({ name }) => name) ?? [];
-  const isAbbreviated = words.some((word) => !failed.argv.includes(word));
+  const isAbbreviated = hasAbbreviation(failed);
   // Only some failures suggest that another command was meant: bad arguments, a missing file, or a
   // command word that was abbreviated and may have been expanded to the wrong command.
   if (!isAbbreviated && code !== ExitCode.BadArguments && code !== ExitCode.Io) return '';
@@ -78,14 +77,23 @@ export async function adviceAfterFailure(error: unknown, failed: FailedLine): Pr
   );
   if (corrections.length === 0) return '';
   const abbreviation = isAbbreviated
-    ? `The command was taken as short for "${words.join(' ')}".\n`
+    ? `The command was taken as short for "${commandWordsOf(failed).join(' ')}".\n`
     : '';
   return abbreviation + correctionsText(corrections, failed);
 }
 
-function correctionsFor({ argv, found, commands, variables }: FailedLine): Promise<Correction[]> {
-  const commandWords = found?.node.id === undefined ? 0 : found.path.length - 1;
-  return correctionsOf(argv, commands, commandWords, variables);
+function commandWordsOf({ found }: FailedLine): string[] {
+  return found?.path.slice(1).map(({ name }) => name) ?? [];
+}
+
+function hasAbbreviation(failed: FailedLine): boolean {
+  return commandWordsOf(failed).some((word) => !failed.argv.includes(word));
+}
+
+function correctionsFor(failed: FailedLine): Promise<Correction[]> {
+  const id = failed.found?.node.id;
+  const typed = id === undefined ? undefined : { id, isSpeltOut: !hasAbbreviation(failed) };
+  return correctionsOf(failed.argv, failed.commands, typed, failed.variables);
 }
 
 function correctionsText(corrections: readonly Correction[], failed: FailedLine): string {

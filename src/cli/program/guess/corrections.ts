@@ -51,10 +51,17 @@ interface Name {
   readonly bias: number;
 }
 
+/** The command that the parser has already recognized in the line. */
+export interface TypedCommand {
+  readonly id: string;
+  /** False if a word was abbreviated, and so may have been expanded to the wrong command. */
+  readonly isSpeltOut: boolean;
+}
+
 /** What is the same for all comparisons of one line. */
 interface Search {
   readonly vocabulary: ReadonlySet<string>;
-  readonly commandWords: number;
+  readonly typedCommand: TypedCommand | undefined;
   readonly variables: ShellVariables;
 }
 
@@ -68,13 +75,12 @@ const HELP_FLAG = { help: boolFlag('help', { short: 'h' }) };
 /**
  * Returns the likeliest meanings of a command line of `etcdkit`: usually one, several if they are
  * equally likely, or none.
- * @param commandWords how many words of the line have already been recognized as a command. A
- *   correction must explain at least as many.
+ * @param typedCommand a correction must explain at least as many words as this command has
  */
 export async function correctionsOf(
   argv: readonly string[],
   commands: ManifestCommands,
-  commandWords = 0,
+  typedCommand?: TypedCommand,
   variables: ShellVariables = {},
 ): Promise<Correction[]> {
   const offered = Object.values(commands).filter(
@@ -92,7 +98,7 @@ export async function correctionsOf(
         (name) =>
           candidateOf(name, words, allFlags(name.command, ofServer), {
             vocabulary,
-            commandWords,
+            typedCommand,
             variables,
           }) ?? [],
       ),
@@ -160,8 +166,9 @@ function candidateOf(
   { command, phrase, isOwnName, bias }: Name,
   argv: readonly string[],
   flags: Flags,
-  { vocabulary, commandWords, variables }: Search,
+  { vocabulary, typedCommand, variables }: Search,
 ): Candidate | undefined {
+  const commandWords = typedCommand?.id.split(':').length ?? 0;
   const typed = readTypedLine(argv, flags, phrase.flags);
   const match = matchPhrase(phrase, typed, { isOwnName, vocabulary });
   if (match === undefined || match.commandWords < commandWords) return undefined;
@@ -183,6 +190,8 @@ function candidateOf(
   const hasSurplusArguments = match.rest.length > allowed && !isRightCommand;
   if (unknownFlags.length > 0 || hasSurplusArguments) {
     if (match.commandWords === 0) return undefined;
+    // The user has named a command, and the line does not fit this other one either.
+    if (command.id !== typedCommand?.id && typedCommand?.isSpeltOut) return undefined;
     return { ...helpOnly, explanation: undefined, unknownFlags, points: points - UNEXPLAINED };
   }
 
