@@ -15,7 +15,7 @@ import { watchInteractively } from '../cli/etcdctl/watch/interactive.js';
 import { showWatch } from '../cli/etcdctl/watch/show.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
-import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
+import { type OutputFormat, RESPONSE_FORMATS } from '../cli/output/output-format.js';
 
 const OWN_FLAGS = {
   ...FROM_CLUSTER_FLAG,
@@ -63,9 +63,10 @@ export default class Watch extends ClientCommand<typeof FLAGS> {
     requireAtMostOne(given, ['since', 'rev'], ['since', 'interactive'], ['from', 'interactive']);
     const since = given.has('since') ? momentOf(flags.since, '--since') : undefined;
     if (flags.interactive) {
-      await this.withClient('none', ({ client, printer }) =>
-        watchInteractively(client, this.terminal, printer, environment),
-      );
+      await this.withClient('none', ({ client, printer }) => {
+        refuseRaw(printer.format);
+        return watchInteractively(client, this.terminal, printer, environment);
+      });
       return;
     }
     const { keys, exec } = watchArguments(input, environment);
@@ -75,6 +76,7 @@ export default class Watch extends ClientCommand<typeof FLAGS> {
       async (context) => {
         const { client, printer } = context;
         const { terminal } = this;
+        if (options.rangeEnd?.length) refuseRaw(printer.format);
         let request = options;
         if (since !== undefined) {
           const { firstRevisionAfter } = await import('../cli/etcdctl/watch/start-revision.js');
@@ -91,4 +93,12 @@ export default class Watch extends ClientCommand<typeof FLAGS> {
       given.has('from') ? flags.from : '',
     );
   }
+}
+
+/** For a watch that may report several keys, whose values `-w raw` would run together. */
+function refuseRaw(format: OutputFormat): void {
+  if (format !== 'raw') return;
+  const text =
+    '-w raw prints the values of one key, but this may watch several: use -w jsonl or csv';
+  throw new CommandFailure(ExitCode.BadFeature, text);
 }

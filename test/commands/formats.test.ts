@@ -5,6 +5,7 @@ import LeaseGrant from '../../src/commands/lease/grant.js';
 import MemberList from '../../src/commands/member/list.js';
 import MemberRemove from '../../src/commands/member/remove.js';
 import Put from '../../src/commands/put.js';
+import Watch from '../../src/commands/watch.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { runCommand } from '../support/run-command.js';
 
@@ -59,6 +60,14 @@ describe('get', () => {
     expect(stderr).toMatch(message);
     expect(stdout).toBe('');
     expect(exitCode).not.toBe(0);
+  });
+});
+
+it.each(['a --prefix', 'a c', '--interactive'])('watch %s refuses -w raw', async (words) => {
+  expect(await run(Watch, ...words.split(' '), '--rev=1', '-w', 'raw')).toEqual({
+    stdout: '',
+    stderr: expect.stringContaining('-w raw prints the values of one key'),
+    exitCode: 4,
   });
 });
 
