@@ -16,7 +16,7 @@ const FLAGS = {
 /** `endpoint hashkv` (etcd: etcdctl/ctlv3/command/ep_command.go). */
 export default class EndpointHashKv extends ClientCommand<typeof FLAGS> {
   static override summary = "Shows a hash of each member's keys and history, to compare members";
-  static override formats = ['simple', 'table', 'json', 'jsonl', 'yaml', 'fields'] as const;
+  static override formats = ['simple', 'table', 'json', 'jsonl', 'yaml', 'fields', 'csv'] as const;
   static override usage = 'endpoint hashkv';
   static override examples = ['<%= config.bin %> endpoint hashkv --cluster'];
   static override section: Section = 'Cluster maintenance commands';

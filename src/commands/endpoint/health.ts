@@ -14,7 +14,7 @@ export default class EndpointHealth extends ClientCommand<typeof ENDPOINT_FLAGS>
     'cluster-health => --cluster',
     'cluster|member|check health => --cluster',
   ];
-  static override formats = ['simple', 'table', 'json', 'jsonl', 'yaml', 'fields'] as const;
+  static override formats = ['simple', 'table', 'json', 'jsonl', 'yaml', 'fields', 'csv'] as const;
   static override usage = 'endpoint health';
   static override examples = ['<%= config.bin %> endpoint health --cluster'];
   static override section: Section = 'Cluster maintenance commands';

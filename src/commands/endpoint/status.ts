@@ -17,7 +17,7 @@ commas between the values; -w table shows the same values under headings.`;
     'cluster|member|server status|info',
     'operator raft list-peers => --cluster -w table',
   ];
-  static override formats = ['simple', 'table', 'json', 'jsonl', 'yaml', 'fields'] as const;
+  static override formats = ['simple', 'table', 'json', 'jsonl', 'yaml', 'fields', 'csv'] as const;
   static override usage = 'endpoint status';
   static override examples = ['<%= config.bin %> endpoint status --cluster -w table'];
   static override section: Section = 'Cluster maintenance commands';
