@@ -71,7 +71,7 @@ const FLAGS = {
   ...MANAGED_FIELDS_FLAG,
   ...SOURCE_FLAGS,
   ...WAL_DIRS_FLAG,
-  rev: { ...SOURCE_FLAGS.rev, valueType: ONE_REVISION },
+  rev: valueFlag(ONE_REVISION, '0', 'the revision of the first state (default: the latest)'),
 };
 
 type Input = ParsedArguments<typeof FLAGS>;
@@ -80,7 +80,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Diff extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows how keys differ between revisions, snapshots and clusters';
   static override description =
-    'Compares two states. --from names the first and --to the second; both default to the cluster. --rev and --time apply to the first, --until to the second, and a source may end with @REVISION or @TIME. --since compares two states of one source. Prints a unified diff of the values; the lines of "-w jsonl" can be applied with "import", those of Kubernetes Secrets only if --show-secrets is given. Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error; and with 7 if a state may be incomplete.';
+    'Compares two states. --from names the first and --to the second; both default to the cluster. --rev and --time apply to the first, --until to the second, and a source may end with @REVISION or @TIME. --since compares two states of one source. etcd stores no times, so a time needs Kubernetes, "backup follow" or an etcdkit member.\n\nPrints a unified diff of the values; the lines of "-w jsonl" can be applied with "import", those of Kubernetes Secrets only if --show-secrets is given. Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error; and with 7 if a state may be incomplete.';
   static override knownAs = [
     'compare|cmp => --since 10m',
     'compare|cmp FIRST SECOND => --from FIRST --to SECOND',
@@ -89,9 +89,9 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
   static override formats = ['simple', ...RECORD_FORMATS] as const;
   static override usage = 'diff [options] [key]';
   static override examples = [
-    '<%= config.bin %> diff /app/ --prefix --since 10m',
     '# What changed since revision 1200\n<%= config.bin %> diff /app/ --prefix --rev 1200',
     '# How the cluster differs from a backup\n<%= config.bin %> diff --from backup.db --summary',
+    '# Needs times: Kubernetes, "backup follow" or an etcdkit member\n<%= config.bin %> diff /app/ --prefix --since 10m',
     '# Kubernetes objects\n<%= config.bin %> diff --from backup.db --namespace shop --kind deploy,svc',
     '<%= config.bin %> diff -n shop deployment/web --since 1h',
   ];

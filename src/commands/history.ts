@@ -30,12 +30,12 @@ import { actionsQuestion } from '../tools/write/actions/actions-question.js';
 export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
   static override summary = 'Shows the history of a key: revisions, leases, sizes and values';
   static override description =
-    'On a terminal, the changes of many keys are grouped into actions, such as an apply, a "helm upgrade" or a deletion with its cascade, each with the command that reverts it. --actions does that in a pipe and in JSON, and --fields lists individual changes.\n\nShows each change of one key as a diff against the previous value, and the revision at which the available history begins. A terminal gets a table with the time, user, value and lease of each change and the cause of a deletion, where they are known. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from. Where no source has the changes, it shows the net difference across the gap, and exits with 7. So it does if a start is given, and changes after it are compacted. It reads through restores of the cluster, and shows each as one line; --timeline reads what a restore has dropped.\n\nWith --since, --until or --fields it shows times, and without a key it shows all keys. Times are recorded by an etcdkit member, in its WAL and in incremental backups; under Kubernetes they are estimated from Leases. --namespace, --kind, --name, --selector and --release select Kubernetes objects, in place of the key; beside --namespace, so does KIND/NAME. For a deleted namespace, the command that restores it is printed.';
+    'Lists the changes of a key or prefix since the last compaction, each as a diff against the previous value. Without a key, --limit, --rev A..B, --since, --until, --fields and --actions show all keys.\n\nOn a terminal, the changes of many keys are grouped into actions, such as an apply, a "helm upgrade" or a deletion with its cascade, each with the command that reverts it. --actions does that in a pipe and in JSON, and --fields lists individual changes. One key gets a table with the time, user, value and lease of each change and the cause of a deletion, where they are known.\n\netcd stores no times. --since, --until and --time need Kubernetes, whose Leases give estimates, or the times that "backup follow" or an etcdkit member records. In a pipe, times are shown with these flags, --fields and --actions.\n\nReads the cluster together with the backups and the data directory of its context, or else the sources of --from. Where no source has the changes, it shows the net difference across the gap, and exits with 7. So it does if a start is given, and changes after it are compacted. It reads through restores of the cluster, and shows each as one line; --timeline reads what a restore has dropped.\n\n--namespace, --kind, --name, --selector and --release select Kubernetes objects, in place of the key; beside --namespace, so does KIND/NAME. For a deleted namespace, the command that restores it is printed.';
   static override knownAs = [
     'log|logs|reflog|whatchanged|changes|events|audit|versions KEY',
-    'log|logs|reflog|whatchanged|changes|events|audit => --since 1h # To see what has changed',
+    'log|logs|reflog|whatchanged|changes|events|audit => --limit 20 # To see what has changed',
     'log|logs|history KEY -n|--max-count=NUMBER => KEY --limit NUMBER',
-    'log|logs|history -n|--max-count=NUMBER => --since 1h --limit NUMBER',
+    'log|logs|history -n|--max-count=NUMBER => --limit NUMBER',
     'blame|annotate KEY => KEY # To see when a key was changed, and how',
     "show REV => '' --prefix --start-rev REV --end-rev REV # To see what a revision changed",
     'rollout history => --since 1h',
@@ -45,13 +45,14 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
   static override formats = ['simple', ...RECORD_FORMATS] as const;
   static override usage = 'history [options] [key]';
   static override examples = [
-    '# What has just happened\n<%= config.bin %> history --since 10m',
+    '# The latest changes of all keys\n<%= config.bin %> history --limit 20',
     '<%= config.bin %> history /app/settings',
-    '# Include history before the last compaction\n<%= config.bin %> history --context prod -n shop --since yesterday',
     '<%= config.bin %> history /app/ --prefix --summary --from backup.db',
+    '# For a script\n<%= config.bin %> history --rev 1200.. --actions -w jsonl',
+    '# Needs times: Kubernetes, "backup follow" or an etcdkit member\n<%= config.bin %> history --since 10m',
     '# One Kubernetes object\n<%= config.bin %> history -n shop deployment/web',
-    '# For a script\n<%= config.bin %> history --since 1h --actions -w jsonl',
     '# When a Kubernetes namespace was deleted\n<%= config.bin %> history --namespace shop --summary',
+    '# Before the last compaction, with the backups of a context\n<%= config.bin %> history --context prod -n shop --since yesterday',
   ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];

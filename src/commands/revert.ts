@@ -22,7 +22,7 @@ import { chooseRevert } from '../tools/write/recovery/revert-choice.js';
 export default class Revert extends SourceCommand<typeof REVERT_FLAGS> {
   static override summary = 'Reverts a revision, or all changes to some keys since a time';
   static override description =
-    'Restores the previous value and lease of each changed key, and deletes the keys that were created. A key means that key; a prefix has --prefix or ends with "/". Without a revision or time, reverts the last change of the key, or of an object such as "-n shop deployment/web". Shows the plan and asks for confirmation. A key that was changed again afterwards is a conflict, and so is one that a live lease holds. Nothing is then written, unless --overwrite or --keep-existing decides. With --merge, only a field that was changed again is a conflict. Names the parts of an action that the selection leaves out, and prints the command that undoes the revert. The command can be repeated: it never takes back its own writes, and if they may be another client\'s, it refuses and prints a line for each reading.\n\nKubernetes objects are restored as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes. With a kubeconfig, existing objects are changed and deleted through the API server; without one, what is not safe is printed as a kubectl or helm command. --release alone reverts the last "helm uninstall" of that release. The exit code is 1 if there is nothing to revert, and 7 if some changes were not reverted.';
+    'Restores the previous value and lease of each changed key, and deletes the keys that were created. A key means that key; a prefix has --prefix or ends with "/". Without a revision or time, reverts the last change of the key, or of an object such as "-n shop deployment/web". etcd stores no times, so a time needs Kubernetes, "backup follow" or an etcdkit member.\n\nShows the plan and asks for confirmation. A key that was changed again afterwards is a conflict, and so is one that a live lease holds. Nothing is then written, unless --overwrite or --keep-existing decides. With --merge, only a field that was changed again is a conflict. Names the parts of an action that the selection leaves out, and prints the command that undoes the revert. The command can be repeated: it never takes back its own writes, and if they may be another client\'s, it refuses and prints a line for each reading.\n\nKubernetes objects are restored as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes. With a kubeconfig, existing objects are changed and deleted through the API server; without one, what is not safe is printed as a kubectl or helm command. --release alone reverts the last "helm uninstall" of that release. The exit code is 1 if there is nothing to revert, and 7 if some changes were not reverted.';
   static override knownAs = [
     'undo|rollback|reset|checkout|restore KEY => KEY # To revert the last change of a key',
     'reset REV [--hard|--soft] => --all-keys --start-rev REV --dry-run # To see how this revision and all later ones would be reverted',
@@ -37,12 +37,13 @@ export default class Revert extends SourceCommand<typeof REVERT_FLAGS> {
   static override usage = 'revert [options] [key]';
   static override changesCluster = true;
   static override examples = [
-    '# One revision, as "history --since 10m" shows it\n<%= config.bin %> revert --rev 1200',
     '# The last change of a key\n<%= config.bin %> revert /app/color',
-    '<%= config.bin %> revert /app/ --prefix --since 10m',
+    '# One revision, as "history --limit 20" shows it\n<%= config.bin %> revert --rev 1200',
+    '# All changes of a prefix from that revision on\n<%= config.bin %> revert /app/ --prefix --start-rev 1200',
     '# Older than the last compaction\n<%= config.bin %> revert --rev 1200 --from backups',
+    '# Needs times: Kubernetes, "backup follow" or an etcdkit member\n<%= config.bin %> revert /app/ --prefix --since 10m',
     '# The last change of a Kubernetes object\n<%= config.bin %> revert -n shop deployment/web',
-    '# Kubernetes objects\n<%= config.bin %> revert --namespace shop --since 14:05 --dry-run',
+    '<%= config.bin %> revert --namespace shop --since 14:05 --dry-run',
     '# An old change, with later ones on top\n<%= config.bin %> revert --rev 1200 --merge --kubeconfig admin.conf',
     '# A "helm uninstall"\n<%= config.bin %> revert --release web --namespace shop',
   ];

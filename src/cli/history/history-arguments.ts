@@ -94,8 +94,9 @@ export function historyArguments(input: HistoryInput): HistoryArguments {
   const period = periodOf(flags);
   const hasPeriod = period.since !== undefined || period.until !== undefined;
   const asksForTimes = hasPeriod || flags.fields || flags.actions;
-  // `history --since 1h` and `history --rev 5..9` ask what has happened to any key.
-  const isOverview = positionals.length === 0 && (asksForTimes || isRange(input.flags.rev));
+  // `--since 1h`, `--rev 5..9` and `--limit 20` without a key ask what has happened to any key.
+  const isBounded = isRange(input.flags.rev) || flags.limit > 0n;
+  const isOverview = positionals.length === 0 && (asksForTimes || isBounded);
   const takesKey = flags.prefix || (selection === undefined && !isOverview);
   const { range, source } = takesKey
     ? keyAndSource(positionals, flags.prefix)
@@ -135,7 +136,7 @@ interface Positionals {
 function keyAndSource([key, source, surplus]: readonly string[], prefix: boolean): Positionals {
   if (key === undefined || surplus !== undefined) {
     throw badArguments('history needs a key and an optional snapshot, data directory or endpoint', {
-      hint: key === undefined ? '--since 10m or --fields shows the changes of all keys' : undefined,
+      hint: key === undefined ? '--limit 20 shows the latest changes of all keys' : undefined,
     });
   }
   const isPrefix = meansPrefix(key, prefix);

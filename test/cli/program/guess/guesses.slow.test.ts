@@ -94,8 +94,8 @@ const GUESSES: [string, string, number?][] = [
   ['delete /app/color', 'del /app/color'],
   ['delete /app/ --prefix', 'del /app/ --prefix'],
   ['rm -rf /app', 'del /app/ --prefix'],
-  ['log', 'history --since 1h'],
-  ['git log --oneline -5', 'history --since 1h --limit 5 --summary'],
+  ['log', 'history --limit 20'],
+  ['git log --oneline -5', 'history --limit 5 --summary'],
   ['show', 'get KEY'],
   ['show 2', "history '' --prefix --start-rev 2 --end-rev 2"],
   ['blame /app/color', 'history /app/color'],
@@ -118,6 +118,8 @@ const GUESSES: [string, string, number?][] = [
   ['restore old.db', 'snapshot restore old.db --data-dir restored.etcd'],
   ['export /app/ --prefix', 'get /app/ -w jsonl --prefix'],
   ['export /app/', 'get /app/ --prefix -w jsonl'],
+  ['export --from stopped.etcd --to for-etcd', 'export stopped.etcd for-etcd'],
+  ['export stopped.etcd --no-such-flag', 'export --help'],
   ['history --sinse 10m', 'history --since 10m'],
   ['get k --dial-timout 3', 'get k --dial-timeout 3s'],
   ['--prefix get /app/', 'get /app/ --prefix'],
@@ -186,6 +188,20 @@ describe('a wrong guess', () => {
 });
 
 describe('a line that is no guess', () => {
+  const offered = Object.values(dispatcher.commands).filter(
+    ({ programs, hidden }) => programs.includes('etcdkit') && !hidden,
+  );
+  it.each(offered)('is not sent from $id to the help of another command', async ({ id }) => {
+    for (const rest of [[], ['word'], ['cm', 'word'], ['--from', 'word']]) {
+      const argv = [...id.split(':'), ...rest, '--no-such-flag'];
+      const corrections = await correctionsOf(argv, dispatcher.commands, { id, isSpeltOut: true });
+      expect(
+        corrections.map(({ command }) => command.id),
+        argv.join(' '),
+      ).toEqual([id]);
+    }
+  });
+
   it('may be abbreviated', async () => {
     expect(await run(['hist', '/app/color'])).toMatchObject({ exitCode: 0 });
     expect((await run(['delete', '--help'])).stdout).toContain('etcdkit delete-moved');
