@@ -1,4 +1,4 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import Compaction from '../../src/commands/compaction.js';
@@ -316,4 +316,30 @@ it('history and diff print YAML with decoded objects, and hide Secrets by defaul
   }
   const { stderr } = await run(['history', 'a', '-w', 'table']);
   expect(stderr).toContain('this command has simple, json, jsonl, yaml\n');
+});
+
+it('history --limit without a key shows the latest changes of all keys', async () => {
+  for (const key of ['first', 'second', 'third']) await run(['put', key, 'x']);
+  const { stdout, exitCode } = await run(['history', '--limit', '2', '--summary']);
+  expect(exitCode).toBe(0);
+  expect(stdout.match(/\b(first|second|third)\b/g)).toEqual(['second', 'third']);
+});
+
+it('a WAL without its database ends at its last revision, whichever key is read', async () => {
+  const member = join(directory.path, 'member.etcd');
+  const own = await startEtcd({ storage: { directory: member } });
+  try {
+    for (const key of ['early', 'later', 'last']) {
+      await runCommand(Put, [`--endpoints=${own.endpoint}`, key, 'x']);
+    }
+  } finally {
+    await own.stop();
+  }
+  const wal = join(directory.path, 'lone-wal');
+  await cp(join(member, 'member', 'wal'), wal, { recursive: true });
+  const get = (...flags: string[]) =>
+    runCommand(Get, ['early', `--from=${wal}`, ...flags], { program: 'etcdkit' });
+  expect(await get('--rev=3')).toEqual({ stdout: 'early\nx\n', stderr: '', exitCode: 0 });
+  expect(JSON.parse((await get('-w', 'json')).stdout).header.revision).toBe(4);
+  expect((await get('--rev=5')).stderr).toContain('the current one is 4');
 });

@@ -44,6 +44,8 @@ interface RebuiltHistory {
   readonly uncertainties: readonly Uncertainty[];
   /** The revision of the last row in that database. */
   readonly revision: number;
+  /** The log's last revision. It is higher if keys outside the scope have changed last. */
+  readonly lastLogged: number;
 }
 
 /**
@@ -138,7 +140,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
 
   async revisions(): Promise<SourceRevisions> {
     const stored = await this.database?.revisions();
-    const current = stored?.current ?? (await this.#openRebuilt()).revision;
+    const current = stored?.current ?? (await this.#openRebuilt()).lastLogged;
     // A running member may have compacted further since `extend`. The revisions from the log then
     // no longer reach those of the database, and are not offered.
     const isJoined = stored === undefined || stored.compacted === this.#logRange?.end;
@@ -173,7 +175,8 @@ export class LogSource implements LoggedSource, UnsortedSource {
       found &&
       (await this.#mayHaveChanged(request.range, found, request.revision ?? page.revision));
     const keyValues = isInDoubt ? [] : page.keyValues;
-    return { ...page, keyValues, revision: request.revision ?? page.revision };
+    const latest = source === this.database ? page.revision : (await this.revisions()).current;
+    return { ...page, keyValues, revision: request.revision ?? latest };
   }
 
   async pageSoFar(request: PageRequest): Promise<KeyPage> {
@@ -288,7 +291,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
       return [this.database as DatabaseSource, revision];
     if (wanted < logRange.first) throw etcdError('Compacted');
     const rebuilt = await this.#openRebuilt();
-    if (this.database === undefined && (revision ?? 0) > rebuilt.revision)
+    if (this.database === undefined && (revision ?? 0) > rebuilt.lastLogged)
       throw etcdError('FutureRev');
     if (range !== undefined) {
       const keys = boundsOf(range);
@@ -389,7 +392,9 @@ export class LogSource implements LoggedSource, UnsortedSource {
     if (stored === undefined) for (const line of log.limits().faults) this.#missing.add(line);
     const { path, uncertainties } = built;
     const source = await DatabaseSource.open({ fs, path, scope, temporary: directory });
-    return { source, uncertainties, revision: (await source.revisions()).current };
+    const { current: revision } = await source.revisions();
+    const lastLogged = Math.max(revision, outcomes.revisions.last.low);
+    return { source, uncertainties, revision, lastLogged };
   }
 }
 
