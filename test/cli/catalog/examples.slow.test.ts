@@ -159,7 +159,7 @@ describe('with a server and its files', () => {
     await succeeds('put', '/app/color', 'green');
     for (const file of ['before.db', 'backup.db']) await succeeds('snapshot', 'save', file);
     const faq = readDocument('docs/reference/faq.md').replaceAll('DESTINATION', other.endpoint);
-    for (const part of [/^## Keys.*^## Operation/ms, /Can I merge.*/]) {
+    for (const part of [/^## Keys.*^## Operation/ms, /merge two snapshots.*/]) {
       const quoted = quotedCommands(part.exec(faq)?.[0] ?? '');
       expect(quoted).not.toEqual([]);
       for (const argv of quoted) await succeeds(...argv);
