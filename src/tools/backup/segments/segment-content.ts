@@ -9,7 +9,7 @@ import { BackupDamage } from '../../archives/damage.js';
 /*
  * The content of a segment, before it is compressed and encrypted: one line of JSON with the
  * revisions and a SHA-256, and then binary records. A record is a row of the database, or the time
- * of the rows after it. docs/reference/backup-stores.md describes the format.
+ * of the rows after it.
  */
 
 /** Version of the format. A reader refuses any other version. */

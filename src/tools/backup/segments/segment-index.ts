@@ -16,8 +16,7 @@ import {
  *   keys that change seldom, because people mostly ask about those.
  *
  * Both have the layout of a segment (a line of JSON, then binary data), are compressed and
- * encrypted like it, and can be made again from it. docs/reference/backup-stores.md has the
- * details.
+ * encrypted like it, and can be made again from it. An extract has no leases.
  */
 
 /**
@@ -27,8 +26,8 @@ import {
 const INDEX_FORMAT = 'index 1';
 const EXTRACT_FORMAT = 'extract 1';
 /**
- * The offsets within an entry: the key's length, its changes and its deletions (4 bytes each), one
- * byte of flags, and the key.
+ * The offsets within an entry: the key's length, its changes and its deletions (4 bytes each,
+ * big-endian), one byte of flags, and the key.
  */
 const Field = { keyLength: 0, changes: 4, deletions: 8, flags: 12, key: 13 } as const;
 const IS_EXTRACTED = 1;
