@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 
 const [checkout, name] = process.argv.slice(2);
 if (checkout === undefined || name === undefined) {
@@ -293,7 +293,7 @@ async function recordCommandLines() {
 
 /** Writes the data directory, a snapshot, saved keys and three directories with backups. */
 async function storeData() {
-  const identity = await generateIdentity();
+  const identity = await generateX25519Identity();
   writeFileSync(join(stored, 'identity.txt'), `${identity}\n`);
   writeFileSync(join(stored, 'passphrase.txt'), 'passphrase of a test\n');
   const subject = '-subj /CN=test -addext subjectAltName=DNS:localhost -days 36500';

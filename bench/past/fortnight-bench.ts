@@ -1,6 +1,6 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { readInventory } from '../../src/tools/backup/inventory.js';
 import { parseSegment } from '../../src/tools/backup/segments/segment.js';
 import { indexedFile } from '../../src/tools/backup/segments/segment-index.js';
@@ -44,7 +44,7 @@ export async function measureFortnight(
     join(root, 'backups'),
   ];
   const clusterId = await saveTemplate(parts, server, template);
-  const identity = await generateIdentity();
+  const identity = await generateX25519Identity();
   writeFileSync(join(root, 'key'), identity);
   const keys = { recipients: [await identityToRecipient(identity)] };
   const store = await openStore(backups);

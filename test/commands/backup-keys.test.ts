@@ -1,11 +1,16 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import {
+  generateHybridIdentity,
+  generateX25519Identity,
+  identityToRecipient,
+} from 'age-encryption';
 import { expect, it } from 'vitest';
 import { MINUTE } from '../../src/base/period.js';
 import { Secret } from '../../src/base/secret.js';
 import BackupList from '../../src/commands/backup/list.js';
+import BackupRun from '../../src/commands/backup/run.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
 import Get from '../../src/commands/get.js';
 import { runCommand } from '../support/run-command.js';
@@ -19,7 +24,7 @@ const hasPrograms = ['ssh-keygen', 'sha256sum'].every((name) => !spawnSync(name,
 async function newKey(kind: 'recipient' | 'passphrase') {
   // A comma does not separate two files.
   const file = join(await tempDir(), 'key,1');
-  const secret = await generateIdentity();
+  const secret = await generateX25519Identity();
   const recipient = await identityToRecipient(secret);
   await writeFile(file, secret);
   const flag = `--passphrase-file=${file}`;
@@ -135,3 +140,20 @@ it.skipIf(!hasPrograms)(
     expect(`age:${execFileSync('sha256sum', { input: `${text}\n` })}`).toContain(age);
   },
 );
+
+it('takes post-quantum recipients, unless a classic one would void their protection', async () => {
+  const { store, endpoint, backUp } = await scene();
+  const [secret, file] = [await generateHybridIdentity(), join(await tempDir(), 'key')];
+  await writeFile(file, secret);
+  const postQuantum = `--recipient=${await identityToRecipient(secret)}`;
+  const mixed = [postQuantum, (await newKey('recipient')).write];
+  const refused = await runCommand(BackupRun, [
+    `--endpoints=${endpoint}`,
+    `--to=${store}`,
+    ...mixed,
+  ]);
+  expect(refused.stderr).toContain('cannot be mixed');
+  expect(refused.exitCode).toBe(128);
+  const { revision } = await backUp(postQuantum);
+  expect((await restored(store, `--identity=${file}`)).revision).toBe(revision);
+});

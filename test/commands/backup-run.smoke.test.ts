@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { zstdDecompressSync } from 'node:zlib';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { Client } from '../../src/client/client.js';
@@ -82,7 +82,7 @@ describe('backup run', () => {
 
   it('refuses an unencrypted backup among encrypted ones', async () => {
     const directory = await tempDir();
-    const recipient = `--recipient=${await identityToRecipient(await generateIdentity())}`;
+    const recipient = `--recipient=${await identityToRecipient(await generateX25519Identity())}`;
     await backUp(directory, recipient);
     expect((await backUp(directory, recipient)).exitCode).toBe(0);
     const { stderr, exitCode } = await backUp(directory);

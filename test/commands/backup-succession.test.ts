@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { describe, expect, it } from 'vitest';
 import BackupPrune from '../../src/commands/backup/prune.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
@@ -17,7 +17,7 @@ const LATEST_ONLY = '--keep=100y:1';
 async function scene(isEncrypted = false) {
   const root = await tempDir();
   const store = join(root, 'store');
-  const identity = await generateIdentity();
+  const identity = await generateX25519Identity();
   await writeFile(join(root, 'key'), identity);
   const writing = isEncrypted ? [`--recipient=${await identityToRecipient(identity)}`] : [];
   const reading = [store, `--identity=${root}/key`];

@@ -3,7 +3,7 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import BackupRestore from '../../src/commands/backup/restore.js';
 import BackupRun from '../../src/commands/backup/run.js';
@@ -41,7 +41,7 @@ describe('a backup with zstd', () => {
     'opens with age and zstd alone, from a directory and from standard output',
     async () => {
       const cwd = await tempDir();
-      const identity = await generateIdentity();
+      const identity = await generateX25519Identity();
       await writeFile(join(cwd, 'key'), identity);
       await cluster.backUp(join(cwd, 'b'), `--recipient=${await identityToRecipient(identity)}`);
       expect(await endings(join(cwd, 'b'))).toEqual(['.db.zst.age', '.json']);

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
-import { Encrypter, generateIdentity, identityToRecipient } from 'age-encryption';
+import { Encrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { create as createTar } from 'tar';
 import { describe, expect, it } from 'vitest';
 import { HOUR } from '../../src/base/period.js';
@@ -293,7 +293,7 @@ describe("a folder of other tools' snapshots", () => {
 
   it('needs the key of an encrypted newest file', async () => {
     const { folder, write, snapshotWith } = await scene();
-    const identity = await generateIdentity();
+    const identity = await generateX25519Identity();
     const encrypter = new Encrypter();
     encrypter.addRecipient(await identityToRecipient(identity));
     write('1.snap', await snapshotWith('1'), 1);

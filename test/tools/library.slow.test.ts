@@ -1,6 +1,6 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { startEtcd } from '../../src/testing.js';
@@ -136,7 +136,7 @@ it('an encrypted backup needs its key', async () => {
   vi.stubEnv('XDG_STATE_HOME', await tempDir());
   onTestFinished(() => void vi.unstubAllEnvs());
   await client.put('a', 'secret');
-  const identities = [await generateIdentity()];
+  const identities = [await generateX25519Identity()];
   await makeBackup(cluster, backups, {
     recipients: await Promise.all(identities.map(identityToRecipient)),
   });

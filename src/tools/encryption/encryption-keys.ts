@@ -18,6 +18,7 @@ import { StoreError } from '../stores/store.js';
 
 /** Size limit of a key file. Real key files are much smaller. */
 const MAX_KEY_FILE_BYTES = 1024 * 1024;
+const POST_QUANTUM_RECIPIENT = /^age1(tag)?pq1/;
 const NATIVE_IDENTITY = /^AGE-SECRET-KEY-/;
 const SSH_IDENTITY = /^-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 const SSH_RECIPIENT = /^(ssh|ecdsa|sk)-\S+ /;
@@ -233,6 +234,12 @@ async function checkRecipients(recipients: readonly string[]): Promise<void> {
       const message = `${shown}an age recipient starts with age1 and must be copied completely`;
       throw new BackupKeyError(message);
     }
+  }
+  // age refuses this only when it encrypts, which is after the snapshot has been fetched.
+  if (new Set(recipients.map((recipient) => POST_QUANTUM_RECIPIENT.test(recipient))).size > 1) {
+    throw new BackupKeyError(
+      'post-quantum recipients (age1pq1...) cannot be mixed with others, which would void their protection',
+    );
   }
 }
 

@@ -1,6 +1,6 @@
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, it, onTestFinished } from 'vitest';
 import BackupFollow from '../../../src/commands/backup/follow.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
@@ -21,7 +21,7 @@ it.skipIf(!hasS3Server)(
     const server = await startS3Server();
     onTestFinished(() => server.stop());
     const [{ home, run }, cluster] = [await workplace(), await startMember()];
-    const [location, identity] = [server.location('past'), await generateIdentity()];
+    const [location, identity] = [server.location('past'), await generateX25519Identity()];
     await writeFile(join(home, 'key'), identity);
     const store = await openStore(location);
     const end = async () => (await readInventory(store)).chains.at(-1)?.end.revision;

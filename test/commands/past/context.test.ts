@@ -1,6 +1,6 @@
 import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import Get from '../../../src/commands/get.js';
 import { history, openSource } from '../../../src/tools.js';
@@ -53,7 +53,7 @@ describe('the backups of a context', () => {
 
   it('are decrypted with its key, also if the context is a source', async () => {
     const { home, bare, run, store } = await start();
-    const identity = await generateIdentity();
+    const identity = await generateX25519Identity();
     await writeFile(join(home, 'key'), identity);
     for (const value of ['two', 'four'])
       await store(value, `--recipient=${await identityToRecipient(identity)}`);

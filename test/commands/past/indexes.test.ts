@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, it } from 'vitest';
 import { parseSegment } from '../../../src/tools/backup/segments/segment.js';
 import { indexedFile } from '../../../src/tools/backup/segments/segment-index.js';
@@ -104,8 +104,8 @@ it('a backup for another key does not hide the revisions that others have, too',
   const [{ home, run }, cluster] = [await workplace(), await startMember()];
   const [store, own, other] = [
     join(home, 'store'),
-    await generateIdentity(),
-    await generateIdentity(),
+    await generateX25519Identity(),
+    await generateX25519Identity(),
   ];
   await writeFile(join(home, 'key'), own);
   const backUpFor = async (identity: string) =>

@@ -1,6 +1,6 @@
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterEach, expect, it, vi } from 'vitest';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import Get from '../../../src/commands/get.js';
@@ -78,7 +78,7 @@ it('a long read of stored changes shows its progress on a terminal, and wipes it
 it('history names the key of an older backup, and the time from which it is not needed', async () => {
   const [{ home, run }, cluster] = [await workplace(), await startMember()];
   const store = join(home, 'store');
-  const [older, newer] = [await generateIdentity(), await generateIdentity()];
+  const [older, newer] = [await generateX25519Identity(), await generateX25519Identity()];
   await writeFile(join(home, 'key'), newer);
   for (const identity of [older, newer]) {
     await cluster.put('/k', identity === older ? 'one' : 'two');

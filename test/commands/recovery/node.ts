@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { run } from '../../safety/support.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { backedUpMember } from '../backup-scene.js';
@@ -142,7 +142,7 @@ export class Node {
 }
 
 export async function newKey(path: string) {
-  const secret = await generateIdentity();
+  const secret = await generateX25519Identity();
   const recipient = await identityToRecipient(secret);
   put(path, `${secret}\n`);
   return { path, secret, recipient, write: `--recipient=${recipient}`, read: `--identity=${path}` };

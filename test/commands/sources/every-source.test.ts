@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import {
   readOnlyCommand,
@@ -153,7 +153,7 @@ const COMMANDS: [string, (source: string[]) => Promise<string>, RegExp][] = [
 
 beforeAll(async () => {
   [root, scratch, cluster] = await Promise.all([makeTempDir(), makeTempDir(), startBackedUp()]);
-  const secret = await generateIdentity();
+  const secret = await generateX25519Identity();
   const recipient = await identityToRecipient(secret);
   await writeFile(local('identity'), secret);
   await cluster.put(KEY, 'first');

@@ -1,6 +1,6 @@
 import { appendFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { execa } from 'execa';
 import { expect, onTestFinished } from 'vitest';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
@@ -75,7 +75,7 @@ export class Site {
 
   static async start(isEncrypted = false): Promise<Site> {
     const site = new Site(await tempDir());
-    await writeFile(join(site.home, 'keys'), `${await generateIdentity()}\n`);
+    await writeFile(join(site.home, 'keys'), `${await generateX25519Identity()}\n`);
     if (isEncrypted) await site.changeKey();
     await site.#serve(site.newPath());
     onTestFinished(() => site.member.stop());
@@ -129,7 +129,7 @@ export class Site {
 
   /** From now on, backups are written with a new public key. */
   async changeKey(): Promise<void> {
-    const identity = await generateIdentity();
+    const identity = await generateX25519Identity();
     await appendFile(join(this.home, 'keys'), `${identity}\n`);
     this.#recipient = await identityToRecipient(identity);
   }

@@ -2,7 +2,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { chown, cp, mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { EXIT_CODES } from '../../../scripts/docs/exit-codes.js';
@@ -183,7 +183,7 @@ describe('a pipe', () => {
   }
 
   it('can have the keys of backups, for every command that takes them', async () => {
-    const identity = await generateIdentity();
+    const identity = await generateX25519Identity();
     const backups = await tempDir();
     vi.stubEnv('HOME', await tempDir());
     onTestFinished(() => void vi.unstubAllEnvs());
@@ -251,7 +251,7 @@ describe('SIGHUP', () => {
     const [TMPDIR, HOME] = [await tempDir(), await tempDir()];
     const relay = await startRelay(cluster.endpoint, { fault: 'stall', afterBytes: 40_000 });
     onTestFinished(() => relay.close());
-    const recipient = await identityToRecipient(await generateIdentity());
+    const recipient = await identityToRecipient(await generateX25519Identity());
     const argv = [
       `--to=${HOME}/backups`,
       `--recipient=${recipient}`,

@@ -1,6 +1,6 @@
 import { readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { execa } from 'execa';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { prefixRange } from '../../../src/base/key-range.js';
@@ -229,7 +229,11 @@ it('serves a user who may read only a prefix', async () => {
 
 it('reads encrypted backups, takes a change back from them, and leaves no copy', async () => {
   const { put, del, backUp, client, endpoints } = await startServer();
-  const [root, TMPDIR, secret] = await Promise.all([tempDir(), tempDir(), generateIdentity()]);
+  const [root, TMPDIR, secret] = await Promise.all([
+    tempDir(),
+    tempDir(),
+    generateX25519Identity(),
+  ]);
   const [backups, identity] = [join(root, 'backups'), join(root, 'identity')];
   await writeFile(identity, secret);
   await put('/app/a', 'wanted');

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { decryptionKeys } from '../../../src/tools/encryption/encryption-keys.js';
@@ -31,7 +31,7 @@ describe.skipIf(!hasRealEtcd)('a private key', () => {
     [etcd, store, identity] = [
       await startRealEtcd(),
       await makeTempDir(),
-      await generateIdentity(),
+      await generateX25519Identity(),
     ];
     const recipients = [await identityToRecipient(identity)];
     await makeBackup({ endpoints: [etcd.endpoint] }, store.path, { recipients });

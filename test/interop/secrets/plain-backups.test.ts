@@ -1,6 +1,6 @@
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { amendManifest } from '../../../src/tools/backup/catalog.js';
 import { makeBackup } from '../../../src/tools/library/backups.js';
@@ -25,7 +25,7 @@ describe.skipIf(!hasRealEtcd)('a store of encrypted backups', () => {
   beforeAll(async () => {
     etcd = await startRealEtcd();
     etcd.ctl(['put', '/registry/secrets/shop/db', 'hunter2']);
-    identity = await generateIdentity();
+    identity = await generateX25519Identity();
     recipient = await identityToRecipient(identity);
   });
   afterAll(() => etcd.stop());

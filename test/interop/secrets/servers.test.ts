@@ -77,7 +77,7 @@ describe.skipIf(!hasRealEtcd || !canBeOtherUser)('stored data that a command ser
     home = await makeTempDir();
     await chmod(home.path, 0o755);
     const age = await import('age-encryption');
-    const identity = await age.generateIdentity();
+    const identity = await age.generateX25519Identity();
     await writeFile(at('key'), identity, { mode: 0o600 });
     const recipient = `--recipient=${await age.identityToRecipient(identity)}`;
     const etcd = await startRealEtcd();

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { binaryPath } from '../../support/binary.js';
 import { PATIENT_FLAGS } from '../../support/patience.js';
@@ -58,7 +58,7 @@ describe.skipIf(!hasRealEtcd || process.platform !== 'linux')('temporary files',
       etcd.ctl(['put', `/secrets/${key}`], randomBytes(MB / 2).toString('hex') + SECRET);
     }
     etcd.ctl(['put', '/small', SECRET]);
-    identity = await generateIdentity();
+    identity = await generateX25519Identity();
     recipient = `--recipient=${await identityToRecipient(identity)}`;
   });
   afterAll(() => etcd.stop());

@@ -1,4 +1,4 @@
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { newPartPath } from '../../../src/base/platform/files/temporary-names.js';
@@ -37,10 +37,10 @@ let wrongKeys: DecryptionKeys;
 
 beforeAll(async () => {
   await store.prepare();
-  const identity = await generateIdentity();
+  const identity = await generateX25519Identity();
   keys = { identities: [new Secret(identity)], passphrase: new Secret('right') };
   wrongKeys = {
-    identities: [new Secret(await generateIdentity())],
+    identities: [new Secret(await generateX25519Identity())],
     passphrase: new Secret('wrong'),
   };
   const readers: readonly (EncryptionKeys | undefined)[] = [

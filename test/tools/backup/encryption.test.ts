@@ -1,4 +1,4 @@
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { Secret } from '../../../src/base/secret.js';
@@ -21,7 +21,7 @@ let recipient: string;
 let sealed: Buffer;
 
 beforeAll(async () => {
-  identity = await generateIdentity();
+  identity = await generateX25519Identity();
   recipient = await identityToRecipient(identity);
   sealed = await collected(encrypted(inPieces(CONTENT), { recipients: [recipient] }));
 });
@@ -59,13 +59,16 @@ it('a runtime without the cipher seals and opens the same bytes', () => {
 
 describe('encryption for recipients', () => {
   it('can be decrypted by each recipient and by nobody else', async () => {
-    const other = await generateIdentity();
+    const other = await generateX25519Identity();
     const recipients = [recipient, await identityToRecipient(other)];
     const file = await collected(encrypted(inPieces(CONTENT), { recipients }));
-    for (const identities of [[identity], [other], [await generateIdentity(), other]]) {
+    for (const identities of [[identity], [other], [await generateX25519Identity(), other]]) {
       expect((await opened(file, { identities })).equals(CONTENT)).toBe(true);
     }
-    const stranger = opened(file, { identities: [await generateIdentity()], passphrase: 'x' });
+    const stranger = opened(file, {
+      identities: [await generateX25519Identity()],
+      passphrase: 'x',
+    });
     await expect(stranger).rejects.toThrow('it is encrypted for another age recipient');
     await expect(opened(file, { passphrase: 'x' })).rejects.toThrow('no identity was given');
   });

@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
-import { armor, generateIdentity, identityToRecipient } from 'age-encryption';
+import { armor, generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { Secret } from '../../../src/base/secret.js';
@@ -16,7 +16,7 @@ import { snapshotImage } from './support.js';
 const SNAPSHOT = Buffer.concat([snapshotImage(10), Buffer.alloc(DATABASE_HEAD_BYTES)]);
 /** Lines of the text form of age straddle chunks of this size. */
 const CHUNK_BYTES = 1000;
-const identity = await generateIdentity();
+const identity = await generateX25519Identity();
 
 async function* chunksOf(file: Buffer): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < file.length; at += CHUNK_BYTES) yield file.subarray(at, at + CHUNK_BYTES);

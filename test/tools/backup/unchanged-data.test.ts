@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { newPartPath } from '../../../src/base/platform/files/temporary-names.js';
@@ -83,7 +83,7 @@ describe('the file of a backup', () => {
 
 describe('an encrypted backup of unchanged data', () => {
   it('is recognized as unchanged only with the same machine secret', async () => {
-    const recipients = [await identityToRecipient(await generateIdentity())];
+    const recipients = [await identityToRecipient(await generateX25519Identity())];
     const secret = await machineSecret(fs, nodeRandom, '/home/state/secret');
     expect(await machineSecret(fs, nodeRandom, '/home/state/secret')).toEqual(secret);
     const other = await machineSecret(fs, nodeRandom, '/other/secret');

@@ -1,7 +1,7 @@
 import { cp, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { boundsOf } from '../../../src/base/range-bounds.js';
 import { Secret } from '../../../src/base/secret.js';
@@ -62,7 +62,7 @@ let first: number;
 beforeAll(async () => {
   const random = seededRandom(1);
   root = await mkdtemp(join(tmpdir(), 'etcdkit-indexes-'));
-  identity = await generateIdentity();
+  identity = await generateX25519Identity();
   await writeFile(join(root, 'key'), identity);
   const recipient = await identityToRecipient(identity);
   const cluster = await startBackedUp();
@@ -333,7 +333,7 @@ it('backup verify warns of a damaged or wrong index, and --reindex mends it', as
 });
 
 it('--reindex adds indexes to a store without them, for no key that the changes are not for', async () => {
-  const [directory, stranger] = [await copyOfStore(), await generateIdentity()];
+  const [directory, stranger] = [await copyOfStore(), await generateX25519Identity()];
   await removeIndexes(directory);
   expect(await verify(directory)).toMatchObject({ exitCode: 0, stderr: '' });
   const both = join(await tempDir(), 'keys');

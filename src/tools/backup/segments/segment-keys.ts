@@ -39,12 +39,13 @@ export async function segmentEncryption(
   keys: EncryptionKeys | undefined,
 ): Promise<EncryptionKeys | undefined> {
   if (keys === undefined || !('passphrase' in keys)) return keys;
-  const { generateIdentity } = await import('age-encryption');
+  const { generateX25519Identity } = await import('age-encryption');
   const [known] = await storedIdentities(store, keyFiles(await store.list(), backup), {
     identities: [],
     passphrase: keys.passphrase,
   });
-  const identity = known ?? new Secret(await generateIdentity());
+  // Its recipient is not stored, so a post-quantum key would only make each segment larger.
+  const identity = known ?? new Secret(await generateX25519Identity());
   const recipient = await recipientOf(identity);
   if (known !== undefined) return { recipients: [recipient] };
   const name = `${backup}.${recipient.slice(-NAME_CHARACTERS)}${KEY_SUFFIX}`;

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { Secret } from '../../../../src/base/secret.js';
 import { Client } from '../../../../src/client/client.js';
@@ -118,7 +118,7 @@ it('encrypts all segments with the passphrase of the full backup', async () => {
 it.each(['a passphrase', 'a recipient'])(
   'does not add the changes of another history to a backup for %s',
   async (kind) => {
-    const identity = await generateIdentity();
+    const identity = await generateX25519Identity();
     const encryption =
       kind === 'a passphrase'
         ? { passphrase: new Secret('phrase'), workFactor: 4 }

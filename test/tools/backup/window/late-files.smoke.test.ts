@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, it, onTestFinished } from 'vitest';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { startEtcd } from '../../../../src/testing.js';
@@ -15,7 +15,7 @@ async function followerWithChangedFile() {
   const file = join(root, 'token');
   put(file, 'old');
   const followers = new Followers(join(root, 'store'));
-  const keys = { recipients: [await identityToRecipient(await generateIdentity())] };
+  const keys = { recipients: [await identityToRecipient(await generateX25519Identity())] };
   const inclusion = new Inclusion({ paths: [file], staticPods: undefined, keys, clock: nodeClock });
   const running = await followers.start(etcd.endpoint, { keys, inclusion });
   await followers.wait();
