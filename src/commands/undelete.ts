@@ -32,7 +32,7 @@ export default class Undelete extends SourceCommand<typeof UNDELETE_FLAGS> {
   static override examples = [
     '# The last deletion of a key\n<%= config.bin %> undelete /app/color',
     '<%= config.bin %> undelete /app/ --prefix --rev 1200',
-    '<%= config.bin %> undelete /app/ --prefix --since 10m',
+    '# Needs times: Kubernetes, "backup follow" or an etcdkit member\n<%= config.bin %> undelete /app/ --prefix --since 10m',
     '# After "helm uninstall"\n<%= config.bin %> undelete --release web --namespace shop',
     '# Older than the last compaction\n<%= config.bin %> undelete /app/ --prefix --from backup.db',
     '# A Kubernetes namespace, as it was before its deletion began\n<%= config.bin %> undelete --namespace shop',

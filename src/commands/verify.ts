@@ -11,7 +11,7 @@ import { verifyDatabase } from '../cli/salvage/verify-database.js';
 import { verifyWal } from '../cli/salvage/verify-wal.js';
 import { argumentsOf, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
 import { UNPACK_FLAGS } from '../cli/sources/source-flags.js';
-import { isLogFile } from '../storage/offline/find-log.js';
+import { isLogDirectory, isLogFile } from '../storage/offline/find-log.js';
 import { committedSnapshots, endOf } from '../storage/offline/log-coverage.js';
 import { type Examination, examineMember } from '../tools/replay/examination/examine-member.js';
 import { problemsIn } from '../tools/replay/examination/finding.js';
@@ -37,7 +37,7 @@ export default class Verify extends DatabaseCommand<typeof FLAGS> {
   static override summary =
     'Checks that the WAL and the database of a data directory are consistent';
   static override description =
-    'Checks the WAL and the database of a stopped member, and that they are consistent. A snapshot or a backup is checked as by "db verify", and one WAL file as by "wal verify". For a directory or bucket of backups, the latest state is checked; "backup verify --all" checks them all.';
+    'Checks the WAL and the database of a stopped member, and that they are consistent. A snapshot or a backup is checked as by "db verify", and a WAL file or directory as by "wal verify". For a directory or bucket of backups, the latest state is checked; "backup verify --all" checks them all.';
   static override knownAs = ['fsck|check DATA_DIR'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'verify <data dir or file>';
@@ -56,7 +56,8 @@ export default class Verify extends DatabaseCommand<typeof FLAGS> {
     const format = this.requireFormat();
     const [directory = name] = await this.openMembers([name]);
     const { terminal } = this;
-    if (await isLogFile(nodeFs, directory)) return verifyWal(directory, terminal, format);
+    if ((await isLogFile(nodeFs, directory)) || (await isLogDirectory(nodeFs, directory)))
+      return verifyWal(directory, terminal, format);
     const isFile = (await nodeFs.stat(directory))?.isDirectory === false;
     if (isFile || (await needsUnpacking(directory)))
       return verifyDatabase(directory, { terminal, flags, format });
@@ -92,6 +93,7 @@ function factsOf({ log, database }: Examination) {
     lastIndex: outline === undefined ? 0 : endOf(outline),
     snapshotIndex: (outline && committedSnapshots(outline).at(-1)?.index) ?? 0,
     isTorn: outline?.torn !== undefined,
+    hasDatabase: database !== undefined,
     consistentIndex: database?.position?.appliedIndex ?? 0,
     backendTerm: database?.position?.term ?? 0,
     storageVersion: database?.position?.storageVersion ?? '',
@@ -101,14 +103,18 @@ function factsOf({ log, database }: Examination) {
 type Facts = ReturnType<typeof factsOf>;
 
 function text(facts: Facts, notes: readonly string[], problems: readonly string[]): string {
+  const verdict = facts.hasDatabase
+    ? 'the log and the database are consistent'
+    : 'the log is intact, but there is no database to compare it with';
+  const database = `database: consistent index ${facts.consistentIndex}, term ${facts.backendTerm}, storage version ${facts.storageVersion || 'unknown'}`;
   const lines = [
     `log: term ${facts.term}, commit ${facts.commit}, last index ${facts.lastIndex}, last snapshot ${facts.snapshotIndex}`,
-    `database: consistent index ${facts.consistentIndex}, term ${facts.backendTerm}, storage version ${facts.storageVersion || 'unknown'}`,
+    ...(facts.hasDatabase ? [database] : []),
     ...(facts.isTorn && problems.length === 0
       ? ['the last record of the log is incomplete; the next start removes it']
       : []),
     ...notes,
-    ...(problems.length === 0 ? ['the log and the database are consistent'] : []),
+    ...(problems.length === 0 ? [verdict] : []),
   ];
   return `${lines.join('\n')}\n`;
 }

@@ -85,6 +85,13 @@ export async function isLogFile(fs: Fs, path: string): Promise<boolean> {
   });
 }
 
+/** Whether a path is a directory that has the segments themselves, and is no data directory. */
+export async function isLogDirectory(fs: Fs, path: string): Promise<boolean> {
+  if ((await fs.stat(path))?.isDirectory !== true) return false;
+  const names = await fs.readDirectory(path);
+  return !names.includes('member') && names.some((name) => parseSegmentName(name) !== undefined);
+}
+
 async function requireSegment(fs: Fs, path: string): Promise<void> {
   if (await isLogFile(fs, path)) return;
   const stat = await fs.stat(path);

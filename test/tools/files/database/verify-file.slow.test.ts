@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
@@ -8,12 +8,14 @@ import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import DbVerify from '../../../../src/commands/db/verify.js';
 import VerifyCommand from '../../../../src/commands/verify.js';
+import WalVerify from '../../../../src/commands/wal/verify.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../../src/storage/backend/lmdb.js';
 import { verifyFile } from '../../../../src/tools/replay/examination/file-verdict.js';
 import { FIXTURES } from '../../../support/fixtures.js';
 import { unpackRealEtcd } from '../../../support/recorded-directory.js';
 import { runCommand } from '../../../support/run-command.js';
 import { seededRandom } from '../../../support/seeded-random.js';
+import { startEtcd } from '../../../support/start-etcd.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { bboltImage, keyRow, withFile } from '../support.js';
 
@@ -169,6 +171,24 @@ describe('the check of files written by a real etcd', () => {
     expect(stdout).toMatch(/\nthe log and the database are consistent\n$/);
     expect(exitCode).toBe(0);
     expect(await runCommand(VerifyCommand, [data])).toMatchObject({ stdout, exitCode });
+  });
+
+  it('calls nothing consistent without a database', async () => {
+    const data = unpackRealEtcd('3.5.30', await tempDir());
+    const ofWal = await runCommand(WalVerify, [join(data, 'member/wal')]);
+    expect(ofWal.exitCode).toBe(0);
+    expect(await runCommand(VerifyCommand, [join(data, 'member/wal')])).toMatchObject({
+      stdout: ofWal.stdout,
+      exitCode: 0,
+    });
+
+    // This WAL begins with the first entry, so a start would build the database again.
+    const young = join(await tempDir(), 'young');
+    await (await startEtcd({ storage: { directory: young } })).stop();
+    await rm(join(young, 'member/snap/db.lmdb'));
+    const { stdout, exitCode } = await runCommand(VerifyCommand, [young]);
+    expect([stdout, exitCode]).toEqual([expect.stringMatching(/no database to compare/), 0]);
+    expect(stdout).not.toMatch(/consistent/);
   });
 
   it.each([[[]], [['a', 'b']], [['a', '--data-dir=b']]])(
