@@ -151,6 +151,14 @@ it.skipIf(!hasRealEtcd)('the advice of pick-survivor leaves a directory for etcd
   expect([...(await servedKeys(etcd.endpoint, undefined)).keys()]).toEqual(['/a', '/b']);
 });
 
+it('a single survivor is not said to lack writes, which only its peers could show', async () => {
+  const { path } = await writeMember(['put /a a'], { voters: 3 });
+  const { stdout, exitCode } = await runCommand(Salvage, [path, '--to', `${path}.new`]);
+  expect(stdout).toContain('Data is or may be lost.');
+  expect(stdout).toContain('Losses: other members of the cluster may have writes');
+  expect(exitCode).toBe(7);
+});
+
 it.skipIf(realRelease(4) === undefined)(
   'a transaction that only old releases permit, and v2 keys, are named',
   async () => {

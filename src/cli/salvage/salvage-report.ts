@@ -86,7 +86,7 @@ function conclusionOf(report: SalvageReport): string {
   const verdict = verdictOf(report);
   if (verdict === 'proved') return 'The result is exact: nothing is lost.';
   if (verdict === 'unchecked') return 'No loss was found, but keep the original.';
-  if (report.losses.some(({ id }) => id !== 'keys')) return 'The result is incomplete.';
+  if (report.losses.some(({ id }) => id !== 'keys')) return 'Data is or may be lost.';
   const { doubtful, lost } = keyCountsOf(report.grades);
   return `${doubtful + lost === 1 ? 'One key' : `${doubtful + lost} keys`} may be wrong.`;
 }
