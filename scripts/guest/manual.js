@@ -20,7 +20,7 @@ export const STEPS = {
   startNode: block('restoring.md', 'systemctl restart kubelet'),
   startFollower: block('backups.md', 'enable --now etcd-follow').match(/^systemctl .*/m)[0],
   startTimer: block('backups.md', 'enable --now etcd-backup.timer'),
-  restoreInPlace: block('restoring.md', 'systemctl stop etcd'),
+  restoreInPlace: block('restoring.md', 'systemctl start etcd'),
   encryptVolume: block('security.md', 'luksFormat'),
 };
 

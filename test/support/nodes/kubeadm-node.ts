@@ -4,7 +4,7 @@ import { parse } from 'yaml';
 import { shellWord } from '../../../src/base/shell-word.js';
 import { canMakeNamespaces } from '../container-tools.js';
 import { hasKubernetes } from '../kubernetes-programs.js';
-import { realRelease } from '../real-programs.js';
+import { type RealRelease, realRelease } from '../real-programs.js';
 import { until } from '../until.js';
 import { Machine, type Service } from './machine.js';
 
@@ -21,18 +21,20 @@ const ENCRYPTION_DIRECTORY = '/etc/kubernetes/enc';
 const SHARED_KEYS = '{ca,sa,front-proxy-ca,etcd/ca}.*';
 
 /** kubeadm advertises no address of 127.0.0.0/8, so the private loopback interface gets these. */
-const addressOf = (index: number): string => `192.0.2.${index + 1}`;
-const nameOf = (index: number): string => `cp${index + 1}`;
-const peerUrlOf = (index: number): string => `https://${addressOf(index)}:2380`;
+export const addressOf = (index: number): string => `192.0.2.${index + 1}`;
+export const nameOf = (index: number): string => `cp${index + 1}`;
+export const peerUrlOf = (index: number): string => `https://${addressOf(index)}:2380`;
 
 /** What a node has beyond kubeadm's defaults. */
 export interface NodeExtras {
+  /** By default 3.6, as kubeadm installs it. */
+  readonly etcd?: RealRelease;
   readonly apiServerFlags?: Readonly<Record<string, string>>;
   /** By path. Their directories become volumes of the API server. */
   readonly files?: Readonly<Record<string, string>>;
 }
 
-function configurationOf(index: number, { apiServerFlags, files = {} }: NodeExtras): string {
+function configurationOf(index: number, { etcd, apiServerFlags, files = {} }: NodeExtras): string {
   const volumes = [...new Set(Object.keys(files).map(dirname))].map((path) => ({
     name: basename(path),
     hostPath: path,
@@ -64,6 +66,8 @@ function configurationOf(index: number, { apiServerFlags, files = {} }: NodeExtr
       controlPlaneEndpoint: `${addressOf(0)}:6443`,
       etcd: {
         local: {
+          // kubeadm chooses the flags by this version.
+          imageTag: etcd && `${etcd.version}-0`,
           // On one interface, a connection comes from the address that it goes to.
           peerCertSANs: [0, 1, 2].map(addressOf),
           extraArgs: listOf(index === 0 ? {} : joining),
@@ -94,7 +98,7 @@ export async function kubeadmNode(
   extras: NodeExtras = {},
 ): Promise<Machine> {
   const [index, first] = [earlier.length, earlier[0]];
-  const node = await Machine.create(network, nameOf(index));
+  const node = await Machine.create(network, nameOf(index), extras.etcd);
   await node.write('kubeadm.yaml', configurationOf(index, extras));
   for (const [path, text] of Object.entries(extras.files ?? {})) await node.write(path, text);
   await setAtRestKeys(node, 'key1');
@@ -129,8 +133,11 @@ export function setAtRestKeys(node: Machine, ...names: string[]): Promise<void> 
 
 /** Runs the command of a static pod's manifest as it is. */
 export async function startPod(node: Machine, name: 'etcd' | 'kube-apiserver'): Promise<Service> {
-  const { spec } = parse(await node.read(`/etc/kubernetes/manifests/${name}.yaml`));
-  return node.start(`exec ${spec.containers[0].command.map(shellWord).join(' ')}`);
+  return node.start(podScript(await node.read(`/etc/kubernetes/manifests/${name}.yaml`)));
+}
+
+export function podScript(manifest: string): string {
+  return `exec ${parse(manifest).spec.containers[0].command.map(shellWord).join(' ')}`;
 }
 
 /** Lists the files of Kubernetes below a directory, with their modes, owners and hashes. */

@@ -6,7 +6,7 @@ import { onTestFinished } from 'vitest';
 import { binaryPath } from '../binary.js';
 import { kubernetesProgram } from '../kubernetes-programs.js';
 import { PATIENCE_MILLIS } from '../patience.js';
-import { realRelease } from '../real-programs.js';
+import { type RealRelease, realRelease } from '../real-programs.js';
 import { tempDir } from '../temp-dir.js';
 import { GaveUp, until } from '../until.js';
 
@@ -55,8 +55,8 @@ export class Machine {
     this.root = root;
   }
 
-  /** Returns a machine on which only the programs are installed. */
-  static async create(network: string, name: string): Promise<Machine> {
+  /** Returns a machine on which only the programs are installed. By default, `etcd` is 3.6. */
+  static async create(network: string, name: string, etcd?: RealRelease): Promise<Machine> {
     const machine = new Machine(network, name, await tempDir());
     onTestFinished(() => machine.powerOff());
     for (const path of ['etc/systemd/system', 'var/lib', 'bin', 'tmp'])
@@ -65,6 +65,7 @@ export class Machine {
     await machine.write('/etc/hosts', `127.0.0.1 localhost ${name}\n`);
     await symlink(process.execPath, join(machine.root, 'bin/node'));
     await symlink(binaryPath('etcdkit'), join(machine.root, 'bin/etcdkit'));
+    if (etcd !== undefined) await symlink(etcd.etcd, join(machine.root, 'bin/etcd'));
     return machine;
   }
 
