@@ -169,8 +169,12 @@ function compareAll(chains: readonly Chain[]): {
   for (const chain of chains) {
     const { manifest } = chain;
     // The first backup with a cluster id is compared with the backup before it, whatever its id.
-    timeline = ofCluster.get(manifest.clusterId) ?? timeline;
-    const change = timeline && changeAfter(timeline, manifest, ofBackup);
+    const previous = timeline;
+    timeline = ofCluster.get(manifest.clusterId) ?? previous;
+    let change = timeline && changeAfter(timeline, manifest, ofBackup);
+    // A restore can bring back an earlier id. The state before it is then that of the last id.
+    if (change !== undefined && change.kind !== 'emptied' && isSucceeded(previous, manifest))
+      change = changeAfter(previous, manifest, ofBackup);
     if (change !== undefined) changes.push(change);
     if (timeline === undefined || beginsTimeline(change, timeline, manifest))
       timeline = { number: ++highest, isNumbered: false, chains: [], change };
@@ -185,6 +189,13 @@ function compareAll(chains: readonly Chain[]): {
   }
   // Each timeline is listed once, in the place of its latest backup.
   return { changes, timelines: [...new Set([...ofBackup.values()].reverse())].reverse() };
+}
+
+function isSucceeded(
+  timeline: GrowingTimeline | undefined,
+  { succeeds = [] }: Manifest,
+): timeline is GrowingTimeline {
+  return succeeds.some((id) => id === timeline?.chains[0]?.manifest.clusterId);
 }
 
 /** Returns undefined if nothing shows that a backup does not continue a timeline. */

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { clustersOf } from '../../../../src/tools/backup/timelines/clusters.js';
+import { historyChanges } from '../../../../src/tools/backup/timelines.js';
 import { backup, type Listed, listing, nameOf } from './listing.js';
 
 const restored = (fields = {}): Listed =>
@@ -22,4 +23,13 @@ it.each<[string, Listed[], number]>([
   ],
 ])('a restored cluster and a predecessor that %s', (_what, backups, clusters) => {
   expect(clustersOf(listing(backups).chains)).toHaveLength(clusters);
+});
+
+it.each([
+  ['its last id, if it succeeds that', ['new'], 10],
+  ['the same id, if the other cluster is a stranger', [], 1],
+])('a cluster that returns to an earlier id has changed from %s', (_what, succeeds, day) => {
+  const returned = backup(11, 5, [], { row_sample: '', succeeds });
+  const changes = historyChanges(listing([backup(1, 10), restored(), returned]).chains);
+  expect(changes.at(-1)?.before.name).toBe(nameOf(day));
 });
