@@ -52,10 +52,23 @@ export function knownMembers(
 ): KnownMembers {
   const known = new Map<bigint, Member>();
   const removed = new Set<bigint>();
+  // etcd logs the addition of a member before it refuses it for the peer URL of another one.
+  const refused = new Set<bigint>();
+  // A member that has published its name was not refused: the log lacks the other one's removal.
+  const isCurrent = ({ id, name }: Member): boolean =>
+    !removed.has(id) && !(refused.has(id) && name === '');
+  const learnMembership = (change: ReturnType<typeof decodeConfChange>): void => {
+    const earlier = new Map(known);
+    learnChange(known, removed, change);
+    const takenUrls = [...earlier.values()].filter(isCurrent).flatMap(({ peerUrls }) => peerUrls);
+    for (const { id, peerUrls } of known.values()) {
+      if (!earlier.has(id) && peerUrls.some((url) => takenUrls.includes(url))) refused.add(id);
+    }
+  };
   const learn = (entry: EntryFields): void => {
     try {
       if (entry.type === EntryType.Normal) learnAttributes(known, entry);
-      else learnChange(known, removed, decodeConfChange(entry));
+      else learnMembership(decodeConfChange(entry));
     } catch (error) {
       // The entry's description of the member (name and URLs) cannot be parsed. That is not treated
       // as damage, because Raft itself needs only the member's id.
@@ -68,9 +81,10 @@ export function knownMembers(
   for (const member of members) {
     known.set(member.id, member);
     removed.delete(member.id);
+    refused.delete(member.id);
   }
   for (const entry of entries) if (entry.index > upTo) learn(entry);
-  return { byId: known, current: [...known.values()].filter(({ id }) => !removed.has(id)) };
+  return { byId: known, current: [...known.values()].filter(isCurrent) };
 }
 
 /** Records that a member was added, updated, promoted or removed. */
