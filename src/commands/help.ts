@@ -8,6 +8,7 @@ import { allCommandsPage, ownHelpPage } from '../cli/catalog/own-help.js';
 import { programTree } from '../cli/catalog/program-tree.js';
 import type { ProgramName } from '../cli/catalog/programs.js';
 import { textWidth } from '../cli/catalog/wrap.js';
+import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { wrongLineReport } from '../cli/program/guess/advice.js';
 
 const FLAGS = { all: boolFlag('list all commands') };
@@ -54,7 +55,7 @@ export default class Help extends BaseCommand<typeof FLAGS> {
         const argv = [...positionals, '--help'];
         const failed = { argv, found: undefined, commands, width, variables: {} };
         this.terminal.error(await wrongLineReport(error, failed));
-        return;
+        throw new CommandFailure(ExitCode.BadArguments);
       }
       // etcd's tools do not treat an unknown topic as a failure, and exit with 0.
       const usage = usagePage(program, { path: [root], node: root, argv: [] }, commands);

@@ -38,7 +38,8 @@ const EXAMPLES_BY_TASK: Readonly<Record<string, readonly Example[]>> = {
     { line: 'doctor', purpose: 'Find why it is slow or down', isFirst: true },
     { line: 'top', purpose: 'See members, load and keys' },
     { line: 'history KEY', purpose: 'See how a key has changed', isFirst: true },
-    { line: 'revert KEY', purpose: 'Undo its last change', writes: 'cluster', isFirst: true },
+    { line: 'diff --from DIR', purpose: 'Compare with a backup' },
+    { line: 'revert KEY', purpose: "Undo a key's last change", writes: 'cluster', isFirst: true },
   ],
   'Inspect and recover the files of a member': [
     { line: 'dump-logs DATA_DIR', purpose: 'Print its write-ahead log' },

@@ -171,7 +171,8 @@ describe('a wrong guess', () => {
   });
 
   it('is corrected by help too', async () => {
-    expect(suggestedIn((await run(['help', 'rm'])).stderr)).toEqual(['del --help']);
+    const { stderr, exitCode } = await run(['help', 'rm']);
+    expect([suggestedIn(stderr), exitCode]).toEqual([['del --help'], 128]);
   });
 
   it('is corrected by a command that starts without oclif', async () => {
