@@ -35,9 +35,12 @@ export async function pastFigures(parts: BenchParts): Promise<Figure[]> {
       const server = await parts.create('etcd', name);
       const root = join(parts.directory, `${name}-files`);
       mkdirSync(root);
-      figures.push(...(await work(parts, server, root)));
-      await parts.end(server);
-      rmSync(root, { recursive: true });
+      try {
+        figures.push(...(await work(parts, server, root)));
+      } finally {
+        await parts.end(server);
+        rmSync(root, { recursive: true });
+      }
     });
   }
   return figures;

@@ -61,6 +61,19 @@ describe.skipIf(!hasRealEtcd)('npm run bench', () => {
     expect(readdirSync(kept)).toEqual(['questions-flat-1']);
   });
 
+  test('gets whole answers from its simulated stores', async () => {
+    const directory = await tempDir();
+    const json = join(directory, 'figures.json');
+    const args = ['--only=past,fortnight', '--many-keys=10000', '--runs=1', '--json', json];
+    execFileSync(process.execPath, [RUN, ...args, '--etcd', REAL_ETCD, '--dir', directory], {
+      stdio: 'pipe',
+    });
+    const { figures }: { figures: Figure[] } = JSON.parse(readFileSync(json, 'utf8'));
+    expect(new Set(figures.map(({ workload }) => workload))).toEqual(
+      new Set(['past', 'fortnight']),
+    );
+  });
+
   test('refuses a profile unless only etcdkit is measured', () => {
     expect(() =>
       execFileSync(process.execPath, [RUN, '--profile', 'x', '--server', 'both'], {
