@@ -11,6 +11,8 @@ const MAX_MEGABYTES = 250;
 const BYTES_PER_KEY = 1000;
 const REQUESTS_PER_WRITE = 1000;
 const START_MILLIS = Date.parse('2025-01-01T00:00:00Z');
+const READ_GAP_MILLIS = 50;
+const QUIET_MILLIS = 600_000;
 const RESOURCES = ['pods', 'leases', 'configmaps', 'secrets', 'events', 'deployments'];
 
 /** Measures `doctor --log` on a large server log, beside `jq` picking out the warnings. */
@@ -47,17 +49,22 @@ export async function serverLogFigures(parts: BenchParts): Promise<Figure[]> {
 /** Writes twenty slow reads for each second, each with another key and another client. */
 async function writeServerLog(path: string, bytes: number): Promise<void> {
   await using file = await open(path, 'w');
-  for (let written = 0, next = 0; written < bytes;) {
+  let next = 0;
+  for (let written = 0; written < bytes;) {
     const text = Array.from({ length: REQUESTS_PER_WRITE }, () => linesOfRead(next++)).join('');
     await file.appendFile(text);
     written += text.length;
   }
+  // A later line shows that the incident is over, so that the doctor exits with 0.
+  const ts = new Date(START_MILLIS + READ_GAP_MILLIS * next + QUIET_MILLIS).toISOString();
+  const line = { level: 'info', ts, caller: 'mvcc/index.go:194', msg: 'compact tree index' };
+  await file.appendFile(`${JSON.stringify(line)}\n`);
 }
 
 /** Returns the three lines that etcd 3.6 logs for one slow read. */
 function linesOfRead(number: number): string {
   const millis = 300 + (number % 400);
-  const end = START_MILLIS + 50 * number;
+  const end = START_MILLIS + READ_GAP_MILLIS * number;
   const [ts, start] = [end, end - millis].map((time) =>
     new Date(time).toISOString().replace('Z', '123Z'),
   );
