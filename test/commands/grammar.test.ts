@@ -182,7 +182,7 @@ describe('a slip of the operator', () => {
       ['revert -l a=1 -l b=2 --since 1m', 'takes one value', 128],
       ['mv /app/color --to context:prod --dry-run', 'the same cluster', 128],
       ['revert 4', '"revert --rev 4"', 1],
-      ['history', '--fields shows', 128],
+      ['history', '--limit 20 shows', 128],
       ['history --fields', '/app/size', 0],
       ['context set staging --identity /dev/fd/63', 'stores only its name', 0],
     ] as const) {

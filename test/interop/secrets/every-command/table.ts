@@ -99,7 +99,7 @@ export const TABLE: readonly Row[] = [
   online('get', DB),
   online('get', `${SECRETS} ${AT_REST} -w=k8s`, { formats: [] }),
   offline('get', `${DB} --from=${STORE}`),
-  online('watch', `${SECRETS} --rev=REV --prev-kv`, {
+  online('watch', `${DB} --rev=REV --prev-kv`, {
     stopAt: /secrets|c2Vjcm|L3JlZ2lz|Secret|k8s/,
   }),
   online('txn', '', { stdin: `\nget ${DB}\n\n\n` }),
