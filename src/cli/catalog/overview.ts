@@ -26,7 +26,13 @@ const EXAMPLES_BY_TASK: Readonly<Record<string, readonly Example[]>> = {
   ],
   'Back up and restore': [
     { line: 'backup run --to DIR', purpose: 'Take a backup', writes: 'files', isFirst: true },
-    { line: 'backup verify DIR --drill', purpose: 'Test that it restores', isFirst: true },
+    // It records the result in the backup's manifest.
+    {
+      line: 'backup verify DIR --drill',
+      purpose: 'Test that it restores',
+      writes: 'files',
+      isFirst: true,
+    },
     {
       line: 'backup restore DIR --data-dir NEW_DIR',
       purpose: 'Restore the latest backup',

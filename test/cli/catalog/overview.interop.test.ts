@@ -1,4 +1,4 @@
-import { readdir, writeFile } from 'node:fs/promises';
+import { readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { ProgramName } from '../../../src/cli/catalog/programs.js';
@@ -87,7 +87,7 @@ describe('etcdkit --help', () => {
     await client.put('KEY', 'first');
     const state = async () => ({
       revision: (await client.kv.range({ key: Buffer.from('KEY') })).header?.revision,
-      files: (await readdir(cwd, { recursive: true })).sort().join(),
+      files: await filesIn(cwd),
     });
 
     const environment = { ETCDCTL_ENDPOINTS: etcd.endpoint };
@@ -110,4 +110,11 @@ describe('etcdkit --help', () => {
 /** Returns each command of a page, with the mark before it. */
 function commandsOf(page: string): string[] {
   return page.match(/^[ *+] etcdkit \S+( \S+)*/gm) ?? [];
+}
+
+/** Returns a text that changes whenever a file is made, removed or written. */
+async function filesIn(directory: string): Promise<string> {
+  const names = (await readdir(directory, { recursive: true })).sort();
+  const stats = await Promise.all(names.map((name) => stat(join(directory, name))));
+  return names.map((name, at) => `${name} ${stats[at]?.mtimeMs}`).join();
 }
