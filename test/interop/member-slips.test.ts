@@ -32,6 +32,7 @@ describeReleases('while a member is replaced', [6, 5], (release) => {
       etcd.ctl(['member', 'add', 'x', '--learner', `--peer-urls=${url}`]);
     expect(() => add(`http://127.0.0.1:${etcd.ports.peer}`)).toThrow(/Peer URLs already exists/);
     const [, added] = /Member +(\w+) added/.exec(`${add('http://127.0.0.1:1')}`) ?? [];
+    expect(() => add('http://127.0.0.1:2')).toThrow(/too many learner members/);
     await etcd.terminate();
     const to = `${await tempDir()}/new`;
     const { stdout } = await runLine('etcdkit', ['salvage', etcd.dataDir, '--to', to, '-w=json']);

@@ -191,7 +191,7 @@ async function membershipOf(
     database !== undefined && log !== undefined && isOfOtherCluster(database, log, loggedIds);
   const { position, cluster } = (isDatabaseForeign ? undefined : database) ?? {};
   const stored = position && cluster && { index: position.appliedIndex, members: cluster.members };
-  const { byId, current } = knownMembers(startingList(log, snapshot, stored), entries);
+  const { byId, current } = knownMembers(startingList(log, snapshot, stored), entries, stored);
   const id = log?.outline.identity.memberId ?? 0n;
   const hasV2Keys = snapshot?.hasV2Keys === true;
   const only = current.length === 1 ? current[0] : undefined;

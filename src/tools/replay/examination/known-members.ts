@@ -45,30 +45,35 @@ export function startingList(
 /**
  * Applies the changes of membership in `entries` to a list. Entries from before the list only
  * supply the details of members that have been removed since.
+ * @param database shows which of the logged additions etcd has refused
  */
 export function knownMembers(
   start: MemberList | undefined,
   entries: readonly EntryFields[],
+  database?: MemberList,
 ): KnownMembers {
   const known = new Map<bigint, Member>();
   const removed = new Set<bigint>();
-  // etcd logs the addition of a member before it refuses it for the peer URL of another one.
+  // etcd logs the addition of a member before it refuses it: for the peer URL of another one, or
+  // for too many learners.
   const refused = new Set<bigint>();
   // A member that has published its name was not refused: the log lacks the other one's removal.
   const isCurrent = ({ id, name }: Member): boolean =>
     !removed.has(id) && !(refused.has(id) && name === '');
-  const learnMembership = (change: ReturnType<typeof decodeConfChange>): void => {
+  const learnMembership = (entry: EntryFields): void => {
     const earlier = new Map(known);
-    learnChange(known, removed, change);
+    learnChange(known, removed, decodeConfChange(entry));
     const takenUrls = [...earlier.values()].filter(isCurrent).flatMap(({ peerUrls }) => peerUrls);
-    for (const { id, peerUrls } of known.values()) {
-      if (!earlier.has(id) && peerUrls.some((url) => takenUrls.includes(url))) refused.add(id);
+    for (const member of known.values()) {
+      if (earlier.has(member.id)) continue;
+      const hasTakenUrl = member.peerUrls.some((url) => takenUrls.includes(url));
+      if (hasTakenUrl || isRefusedLearner(member, entry.index, database)) refused.add(member.id);
     }
   };
   const learn = (entry: EntryFields): void => {
     try {
       if (entry.type === EntryType.Normal) learnAttributes(known, entry);
-      else learnMembership(decodeConfChange(entry));
+      else learnMembership(entry);
     } catch (error) {
       // The entry's description of the member (name and URLs) cannot be parsed. That is not treated
       // as damage, because Raft itself needs only the member's id.
@@ -85,6 +90,20 @@ export function knownMembers(
   }
   for (const entry of entries) if (entry.index > upTo) learn(entry);
   return { byId: known, current: [...known.values()].filter(isCurrent) };
+}
+
+/**
+ * Whether the database has applied the addition of a learner, and does not list it. The log cannot
+ * tell, because the limit of learners is a flag. Voters are never judged so: a row that a damaged
+ * database has lost must not lower the quorum.
+ */
+function isRefusedLearner(
+  { id, isLearner }: Member,
+  addedAt: number,
+  database: MemberList | undefined,
+): boolean {
+  if (!isLearner || database === undefined || database.members.length === 0) return false;
+  return addedAt <= database.index && database.members.every((listed) => listed.id !== id);
 }
 
 /** Records that a member was added, updated, promoted or removed. */
