@@ -71,12 +71,7 @@ class KindWriter {
 
   async #fill(share: number): Promise<void> {
     for (let index = 0; index < share * this.#objects && this.failures.length === 0; index++) {
-      if (this.#open.size >= FILL_CALLS) {
-        this.#connection?.flush();
-        await new Promise<void>((resolve) => {
-          this.#onAnswer = resolve;
-        });
-      }
+      if (this.#open.size >= FILL_CALLS) await this.#nextAnswer();
       this.#write(Math.floor(index / share), performance.now());
     }
     this.#connection?.flush();
@@ -100,12 +95,21 @@ class KindWriter {
     for (let due = performance.now(); due < end && this.failures.length === 0; due += gapMillis) {
       const early = due - performance.now();
       if (early > 0) await sleep(early);
-      this.#missingEvents++;
       // Timers fire up to a millisecond late, which is not the server's delay.
-      const index = Math.floor(Math.random() * this.#objects);
-      this.#write(index, early > 0 ? performance.now() : due);
+      const since = early > 0 ? performance.now() : due;
+      // A server that falls behind resets the calls beyond its limit. The watch takes one stream.
+      if (this.#open.size + 1 >= connection.maxStreams) await this.#nextAnswer();
+      this.#missingEvents++;
+      this.#write(Math.floor(Math.random() * this.#objects), since);
       connection.flush();
     }
+  }
+
+  #nextAnswer(): Promise<void> {
+    this.#connection?.flush();
+    return new Promise((resolve) => {
+      this.#onAnswer = resolve;
+    });
   }
 
   #write(index: number, dueMillis: number): void {
