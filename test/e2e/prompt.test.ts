@@ -71,9 +71,9 @@ describe.skipIf(!hasTmux)('in a terminal', () => {
     await tmux.press('ser add alice:hunter2', 'C-a', 'u', 'Enter');
     await tmux.until(thenPrompt('User alice created'));
     await tmux.press('hunter3', 'Enter');
-    await tmux.until(thenPrompt('commands:\\n  --help'));
+    await tmux.until(thenPrompt('commands:\\n  help --all'));
     await tmux.press('Up', 'Up', 'Enter');
-    await tmux.until(thenPrompt('commands:\\n  --help\\n.*\\napp/first key\\none'));
+    await tmux.until(thenPrompt('commands:\\n  help --all\\n.*\\napp/first key\\none'));
     await tmux.press('put a 1\rput\rput b 2\r');
     await tmux.until(thenPrompt('pasted lines that were not run: 1'));
     await tmux.press('edit app/second', 'Enter');
