@@ -13,6 +13,15 @@ export function termAt({ runs }: LogOutline, index: number): number | undefined 
 }
 
 /**
+ * Whether a restore may have written this entry, whose term is then 1. Up to etcd 3.5, a restore
+ * leaves the old cluster's members in the database, so the list of a database that ends with such an
+ * entry proves nothing.
+ */
+export function mayBeOfRestore(outline: LogOutline, index: number): boolean {
+  return termAt(outline, index) === 1;
+}
+
+/**
  * Returns how far the log continues after `index` without a missing or unverified entry. If the
  * very next entry is missing, that is `index` itself.
  */

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { rm } from 'node:fs/promises';
+import { copyFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, it, onTestFinished } from 'vitest';
@@ -186,14 +186,40 @@ describeReleases('--from prints what etcdctl printed', ['main', 6, 4, 5], (relea
     // With an alarm, the restored member would never report that it is healthy.
     first.ctl(['alarm', 'disarm']);
     first.ctl(['snapshot', 'save', snapshot]);
-    expect(await answers(simple, `--from=${snapshot}`)).toEqual(liveAnswers(first, simple));
+    // A snapshot of etcd 3.4 lacks Raft's ids, which would confirm its list of members.
+    const saved = liveAnswers(first, simple).map((answer) =>
+      release.minor === 4 && answer.line === 'member list' ? { ...answer, exitCode: 7 } : answer,
+    );
+    expect(await answers(simple, `--from=${snapshot}`)).toEqual(saved);
 
     const restore = ['snapshot', 'restore', snapshot, `--data-dir=${dataDir}`];
     await execa(release.filesProgram, restore, { env: REAL_ENVIRONMENT });
-    const restored = await start({ release, dataDir, flags: [LAGGING] });
+    // Until its first commit, the database of etcd 3.4 lists only the members of the old cluster.
+    const flags = [release.minor === 4 ? '--backend-batch-limit=1' : LAGGING];
+    const restored = await start({ release, dataDir, flags });
     const expected = liveAnswers(restored, simple);
     expect(await answers(simple, `--from=${dataDir}`)).toEqual(expected);
     await restored.kill();
     expect(await answers(simple, `--from=${dataDir}`)).toEqual(expected);
+  });
+
+  it('from a restored directory that never ran, but not with a database of another cluster', async () => {
+    const root = await tempDir();
+    const [snapshot, dataDir] = [join(root, 'snapshot.db'), join(root, 'restored')];
+    const first = await start({ release });
+    first.ctl(['role', 'add', 'r0']);
+    first.ctl(['put', 'a', '1']);
+    first.ctl(['snapshot', 'save', snapshot]);
+    const restore = ['snapshot', 'restore', snapshot, `--data-dir=${dataDir}`];
+    await execa(release.filesProgram, restore, { env: REAL_ENVIRONMENT });
+    expect(await answers(['role list', 'member list'], `--from=${dataDir}`)).toMatchObject([
+      { exitCode: 0, stdout: 'r0\n' },
+      { exitCode: 0, stdout: expect.stringMatching(/^8e9e05c52164694d, .*\n$/) },
+    ]);
+
+    await first.terminate();
+    await copyFile(join(first.dataDir, 'member/snap/db'), join(dataDir, 'member/snap/db'));
+    const { exitCode, stderr } = await etcdkit('role list', `--from=${dataDir}`);
+    expect([exitCode, stderr]).toEqual([7, expect.stringContaining('another cluster')]);
   });
 });

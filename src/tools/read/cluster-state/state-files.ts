@@ -5,6 +5,7 @@ import { ToolError } from '../../../base/tool-error.js';
 import { committedIndex } from '../../../member/replay/outcomes/log-outcomes.js';
 import { factsOf, type StoredFacts } from '../../../member/replay/outcomes/stored-facts.js';
 import { findLog, type LogFiles } from '../../../storage/offline/find-log.js';
+import { mayBeOfRestore } from '../../../storage/offline/log-coverage.js';
 import { filesFrom } from '../../../storage/offline/wal-tail.js';
 import { lastingLagOf } from '../../replay/examination/database-lag.js';
 import { memberFiles } from '../../replay/examination/member-files.js';
@@ -80,15 +81,19 @@ async function openWal(
   const needed = await filesFrom(fs, files, facts?.appliedIndex ?? 0);
   const log = await MemberLog.open(fs, needed, { dataDirectory, onProgress });
   cleanups.add(() => log.close());
-  const { beginsEmpty, identity } = log.reader.outline;
+  const { outline } = log.reader;
+  const { beginsEmpty, identity, lastIndex } = outline;
   if (facts === undefined && !beginsEmpty) {
     const start = 'the WAL does not begin with the first entry of its cluster';
     throw new ToolError('failed', `${path}: ${start}, and the database is missing`);
   }
   const listed = [...(log.facts?.members ?? []), ...(log.facts?.removedMembers ?? [])];
-  if (listed.length > 0 && identity.memberId !== 0n && !listed.includes(identity.memberId)) {
+  const isUnlisted =
+    listed.length > 0 && identity.memberId !== 0n && !listed.includes(identity.memberId);
+  const isJustRestored = facts?.appliedIndex === lastIndex && mayBeOfRestore(outline, lastIndex);
+  if (isUnlisted && !isJustRestored) {
     const text =
-      'the database does not list the member that wrote the WAL. Unless that member was just joining, the database belongs to another cluster.';
+      'the database does not list the member that wrote the WAL. Unless that member had just joined or been restored, the database belongs to another cluster.';
     report({ kind: 'unconfirmed', text });
   }
   return { files, log, committed: await committedIndex(log.reader, facts) };

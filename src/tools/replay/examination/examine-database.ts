@@ -15,7 +15,7 @@ import {
   readDatabaseFile,
   rowsOf,
 } from '../../../storage/offline/database.js';
-import { termAt } from '../../../storage/offline/log-coverage.js';
+import { mayBeOfRestore } from '../../../storage/offline/log-coverage.js';
 import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { MetaReader } from '../../../storage/offline/meta-reader.js';
 import { DatabaseRowError } from '../../../storage/offline/row-error.js';
@@ -202,9 +202,7 @@ export function isOfOtherCluster(
 ): boolean {
   if (position === undefined || cluster === undefined) return false;
   const { members, removed } = cluster;
-  // Up to etcd 3.5, a restore leaves the old cluster's members in the database, so the list proves
-  // nothing just after a restore. The entries that a restore writes have the term 1.
-  const isRestored = termAt(outline, position.appliedIndex) === 1;
+  const isRestored = mayBeOfRestore(outline, position.appliedIndex);
   if (isRestored || members.length === 0 || memberIds.length === 0) return false;
   const isKnown = (id: bigint) =>
     members.some((member) => member.id === id) || removed.includes(formatId(id));

@@ -2,6 +2,7 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import type { LogOutcomes } from '../../../member/replay/outcomes/log-outcomes.js';
 import type { StoredFacts } from '../../../member/replay/outcomes/stored-facts.js';
 import { findLog, type LogFiles } from '../../../storage/offline/find-log.js';
+import { mayBeOfRestore } from '../../../storage/offline/log-coverage.js';
 import {
   type EntryRange,
   LogReader,
@@ -64,6 +65,7 @@ export class MemberLog {
       stored.members.size > 0 &&
       memberId !== 0n &&
       stored.appliedIndex >= reader.outline.hardState.commit &&
+      !mayBeOfRestore(reader.outline, stored.appliedIndex) &&
       !stored.members.has(memberId) &&
       !stored.removedMembers.has(memberId);
     return new MemberLog(
