@@ -55,8 +55,14 @@ const LARGE_WRITES: readonly Row[] = [
 ].map((each) => ({ ...each, spoils: true }));
 
 const ROOT = 'etcdctl user add root:secret && etcdctl user grant-role root root';
+/**
+ * etcd 3.7.1 panics at a downgrade that comes before a new cluster has its version. The storage
+ * version is set after that.
+ */
+const HAS_VERSION =
+  'until etcdctl endpoint status -w json | grep storageVersion.:.3 || ((SECONDS > 60)); do sleep 0.05; done';
 /** The minor version before that of the real etcd. */
-const OLDER = 'etcdctl version | awk -F. \'NR == 1 { print "3." $2 - 1 }\' >out/version';
+const OLDER = `${HAS_VERSION} && etcdctl version | awk -F. 'NR == 1 { print "3." $2 - 1 }' >out/version`;
 /** Members only talk to the bench's own ports, also those that never start. */
 const LEARNER = 'member add second --learner --peer-urls http://$CLUSTER';
 
