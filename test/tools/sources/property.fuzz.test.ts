@@ -157,7 +157,7 @@ it('undelete restores deleted keys and optionally reverts changed keys, but skip
         const grant = () => Promise.reject(new Error('no lease is granted'));
         await applyPlan(plan, {
           client: { kv: world.kv, lease: { ...world.lease, grant } },
-          ...policyOf({ overwrite: overwrites }),
+          ...policyOf({ overwrite: overwrites, keepExisting: !overwrites }),
         });
         expect(contentsOf(await world.live())).toEqual(expected);
         await source.close();
