@@ -216,7 +216,10 @@ describe.each(sampled(CASES, 5))('the log of %s (%s)', (server, shape) => {
     const left = aged.record.changes.filter(({ revision }) => revision > aged.record.compacted);
     const revisions = new Set(changes.map(({ mod_revision }) => mod_revision));
     expect(left.filter(({ revision }) => !revisions.has(revision))).toEqual([]);
-    const ends = changes.map(({ time_not_after }) => Date.parse(time_not_after));
+    // The net changes of a gap are not printed in the order of their revisions.
+    const ends = changes
+      .toSorted((a, b) => a.mod_revision - b.mod_revision)
+      .map(({ time_not_after }) => Date.parse(time_not_after));
     expect(ends).toEqual(ends.toSorted((a, b) => a - b));
     // A bound that comes from the log is a second after the request.
     expect(ends.filter((end) => !(end > made - AGING_MILLIS && end < made + 2000))).toEqual([]);
