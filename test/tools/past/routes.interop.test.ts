@@ -166,6 +166,7 @@ describeReleases('the long past of a real etcd', ['main', 6, 4, 5], (release) =>
     ['history --actions --limit 5'],
     ['history /app/steady'],
     ['get /app/steady --time 5m'],
+    ['revert /app/ --prefix --dry-run --overwrite'],
     ['revert --dry-run --rev LAST'],
   ])('is not gone through for %s', async (line) => {
     const argv = line.replace('LAST', `${current}`).split(' ');
@@ -174,20 +175,6 @@ describeReleases('the long past of a real etcd', ['main', 6, 4, 5], (release) =>
     });
     // A plain watch of all revisions makes etcd allocate about fifteen times its database.
     expect(bytes).toBeLessThan(2 * databaseBytes);
-  });
-
-  it('is not gone through for a revert of the last change', async () => {
-    // The search for an earlier run reads up to one old value for each of 1,000 revisions. For each
-    // read, etcd 3.4 copies a buffer that is as large as the busiest moment has made it.
-    const ofReads = await allocatedBytes(history.etcd, async () => {
-      for (let read = 0; read < 1000; read++) await history.root.get('/app/steady');
-    });
-    // Under /app/, that search may also follow a key that a transaction has just created.
-    const bytes = await allocatedBytes(history.etcd, async () => {
-      const { stderr } = await run('root', 'revert', '/other/', '--dry-run', '--overwrite');
-      expect(stderr).not.toMatch(/snapshot|watch/);
-    });
-    expect(bytes - ofReads).toBeLessThan(2 * databaseBytes);
   });
 
   it('shows its last actions to a user who may read only a prefix', async () => {
