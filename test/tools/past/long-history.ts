@@ -85,6 +85,16 @@ export async function startLongHistory(release: RealRelease, seed: number) {
       const millis = start + (HISTORY_MILLIS * done) / count;
       await Promise.all(Array.from({ length: AT_ONCE }, (_, at) => change(done + at, millis)));
     }
+    return lastRecorded();
+  }
+
+  /** Updates a few keys of `/app/` in turn, one in each revision, and returns the last. */
+  async function update(count: number): Promise<number> {
+    for (let at = 0; at < count; at++) await root.put(`/app/${at % 20}/0`, pad(at));
+    return lastRecorded();
+  }
+
+  async function lastRecorded(): Promise<number> {
     const last = await revision();
     await until('the record is complete', () => recorded.at(-1)?.kv?.modRevision === last);
     return last;
@@ -99,6 +109,7 @@ export async function startLongHistory(release: RealRelease, seed: number) {
     /** May read only `/app/`, once authentication is enabled. */
     reader,
     churn,
+    update,
     revision,
     /** The recorded changes of the keys with a prefix. */
     expected: (prefix: string, from: number, to: number): string[] =>

@@ -10,6 +10,7 @@ import { operation } from '../../../src/client/transactions.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import { keyHistory } from '../../../src/tools/sources/key-history.js';
 import { prefixRange, type SourceRange } from '../../../src/tools/sources/source.js';
+import { RECENT_COMMITS } from '../../../src/tools/write/recovery/earlier-runs.js';
 import { describeReleases } from '../../support/describe-releases.js';
 import { allocatedBytes } from '../../support/etcd-allocations.js';
 import { freePort } from '../../support/loopback.js';
@@ -59,7 +60,9 @@ describeReleases('the long past of a real etcd', ['main', 6, 4, 5], (release) =>
     history = await startLongHistory(release, SEED);
     compacted = await history.churn(500);
     await history.root.kv.compact({ revision: compacted, physical: true });
-    current = await history.churn(16_000);
+    await history.churn(16_000);
+    // What a revert does depends on the last changes, which the churn leaves to chance.
+    current = await history.update(RECENT_COMMITS);
     await history.enableAuth();
     databaseBytes = (await history.root.maintenance.status()).dbSize;
   });
@@ -72,6 +75,14 @@ describeReleases('the long past of a real etcd', ['main', 6, 4, 5], (release) =>
     // The keys change all the time, and so also within the bounds of an estimated time.
     expect(result.exitCode, `${result.stderr}`).toBe(argv.includes('--time') ? 7 : 0);
     return { stdout: `${result.stdout}`, stderr: `${result.stderr}` };
+  }
+
+  /**
+   * etcd 3.4 copies its buffer of recent writes for each read, and drops that buffer only at the
+   * second commit after the writes. A hash forces a commit.
+   */
+  async function dropWriteBuffer(): Promise<void> {
+    for (let commit = 0; commit < 2; commit++) await history.root.maintenance.hash();
   }
 
   it('comes from one private snapshot, which is gone afterwards', async () => {
@@ -196,6 +207,25 @@ describeReleases('the long past of a real etcd', ['main', 6, 4, 5], (release) =>
   });
 
   // These change the history, and so come last.
+  it('is scanned once for a revert if a recent transaction may have restored old keys', async () => {
+    const { root, etcd } = history;
+    const keys = ['/app/new/a', '/app/new/b'];
+    await root.kv.txn({ success: keys.map((key) => operation.put({ key, value: 'new' })) });
+    await history.update(1);
+    await dropWriteBuffer();
+    // No read of one revision shows that a key has never been deleted.
+    const ofOneScan = await allocatedBytes(etcd, async () => {
+      const watcher = root.watch.watch({ key: '/app/new/a', startRevision: compacted + 1 });
+      for await (const { events } of watcher) if (events.length > 0) break;
+    });
+    const bytes = await allocatedBytes(etcd, async () => {
+      const { stderr } = await run('root', 'revert', '/app/', '--prefix', '--dry-run');
+      expect(stderr).not.toMatch(/snapshot|watch/);
+    });
+    expect(bytes).toBeGreaterThan(ofOneScan);
+    expect(bytes - ofOneScan).toBeLessThan(2 * databaseBytes);
+  });
+
   it('is compared with the present by the changed keys of a large range', async () => {
     const { root } = history;
     const value = 'x'.repeat(2000);
@@ -215,9 +245,7 @@ describeReleases('the long past of a real etcd', ['main', 6, 4, 5], (release) =>
       runLine('etcdkit', [...question, ...source, ...PATIENT_FLAGS]);
     const expected = `${(await diff(`--from=${file}`, `--to=${file}`)).stdout}`;
     expect(expected).toContain('/app/large/8');
-    // etcd 3.4 copies its buffer of recent writes for each read, and drops that buffer only at the
-    // second commit after the writes. The snapshot has forced one commit, and this forces another.
-    await root.maintenance.hash();
+    await dropWriteBuffer();
     const bytes = await allocatedBytes(history.etcd, async () => {
       const { stdout } = await diff(`--endpoints=${history.etcd.endpoint}`, '--user=reader:secret');
       expect(`${stdout}`.replaceAll(history.etcd.endpoint, file)).toBe(expected);
