@@ -97,6 +97,9 @@ export default defineConfig(({ mode }) => ({
       'test/support/fixed-seed.ts',
       'test/support/fewer-forks.ts',
     ],
+    // A long run may be started with nohup. The built program would learn that from this variable,
+    // and ignore the SIGHUP that a test sends.
+    env: { _: '' },
     // No more workers than cores: a cluster whose members get no CPU time loses its leader.
     // stable-port.ts has ports for 16.
     maxWorkers: Math.min(availableParallelism(), 16),
