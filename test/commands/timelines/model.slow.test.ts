@@ -62,6 +62,7 @@ class Story {
   readonly #undos = new Map<string, readonly Step[]>();
   #lastChoice: { timeline: number; step: Step } | undefined;
   #values = 100;
+  #hasChangedId = false;
 
   constructor(site: Site, random: Random) {
     this.#site = site;
@@ -97,6 +98,7 @@ class Story {
   async restore(): Promise<void> {
     const site = this.#site;
     const token = this.#chance(0.2) ? `--initial-cluster-token=t${this.#values++}` : '';
+    this.#hasChangedId ||= token !== '';
     const bump = this.#pick(['', '', '1000', '1000000000']);
     const flags = `${token} ${bump && `--bump-revision=${bump} --mark-compacted`}`;
     const timeline = this.#pick([...this.#timelines.keys()]);
@@ -178,7 +180,12 @@ class Story {
   }
 
   async #drill(): Promise<void> {
-    const result = await this.#site.run('backup verify STORE --drill');
+    let result = await this.#site.run('backup verify STORE --drill');
+    // With so few keys, the manifests may not prove that a new id is of the restored cluster.
+    if (this.#hasChangedId && /\d clusters/.test(result.stderr)) {
+      expect(result).toMatchObject({ exitCode: 7, stderr: expect.stringContaining('--all') });
+      result = await this.#site.run('backup verify STORE --drill --all');
+    }
     expect(result.stdout).toContain('restored and used');
     expect(result.stdout).not.toContain('damaged');
     expect(result.exitCode, result.stderr).toBe(0);
