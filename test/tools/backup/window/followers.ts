@@ -21,6 +21,8 @@ import { useOwnTmpdir } from '../../../support/temp-dir.js';
 const INTERVAL_MILLIS = 1000;
 /** A follower asks for the cluster's revision this often. */
 const ASK_MILLIS = 500;
+/** A killed follower that has not ended after this much real time is taken to wait for a timer. */
+const STUCK_MILLIS = 1000;
 /** A follower that reports this many successes in a row has nothing left to do. */
 const QUIET_OUTCOMES = 4;
 
@@ -76,7 +78,10 @@ export class Followers {
     const stop = async (): Promise<void> => {
       stopped.abort();
       // A killed process does not catch up.
-      if (running.callsLeft <= 0) client.close();
+      if (running.callsLeft <= 0) {
+        client.close();
+        await this.#passTimeUntil(ended);
+      }
       await ended;
       // The process would exit now, so a call that waits for a stalled store must never go on.
       running.callsLeft = 0;
@@ -188,6 +193,12 @@ export class Followers {
 
   stored(revision: number): Promise<void> {
     return this.#until((each) => each.revision >= revision);
+  }
+
+  /** A follower whose client is closed may wait for a timer, which no real time would fire. */
+  async #passTimeUntil(ended: Promise<void>): Promise<void> {
+    const hasEnded = () => Promise.race([ended.then(() => true), sleep(STUCK_MILLIS, false)]);
+    while (!(await hasEnded())) this.clock.advance(ASK_MILLIS);
   }
 
   async #until(holds: (running: Running) => boolean): Promise<void> {
