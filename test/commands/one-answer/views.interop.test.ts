@@ -28,6 +28,9 @@ function excusesOf(life: Life, source: Source, question: Question): RegExp[] {
     excuses.push(
       /the log begins|does not show|may have made|maybe put|"unknown"|"applied"|also searches the requests/,
     );
+  // If such a condition may have failed, the revisions before it cannot be counted.
+  const isUncounted = life.nested.some((at) => needs < at && at <= life.compacted);
+  if (logStart !== undefined && logStart > 1 && isUncounted) excuses.push(/compacted/);
   return excuses;
 }
 
