@@ -100,9 +100,9 @@ export default defineConfig(({ mode }) => ({
     // A long run may be started with nohup. The built program would learn that from this variable,
     // and ignore the SIGHUP that a test sends.
     env: { _: '' },
-    // No more workers than cores: a cluster whose members get no CPU time loses its leader.
+    // Hardly more workers than cores: a cluster whose members get no CPU time loses its leader.
     // stable-port.ts has ports for 16.
-    maxWorkers: Math.min(availableParallelism(), 16),
+    maxWorkers: Math.min(availableParallelism() + (levelOf(mode).spareWorkers ?? 0), 16),
     // Concurrent tests in one file mostly start servers too.
     maxConcurrency: 3,
     expect: { poll: { timeout: PATIENCE_MILLIS } },

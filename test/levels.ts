@@ -57,6 +57,8 @@ export interface Level {
   readonly exclude: readonly string[];
   /** The default of ETCDKIT_SCALE. */
   readonly scale: number;
+  /** How many files run at once in addition to one for each core. Default: none. */
+  readonly spareWorkers?: number;
 }
 
 /** `npm test`. It needs nothing but Node.js. */
@@ -67,6 +69,8 @@ export const CI: Level = {
   tiers: ['fuzz', 'interop', 'e2e', 'slow', 'simulation'],
   exclude: FULL_RUN_ONLY,
   scale: 1,
+  // These tests often wait for elections, leases and timeouts, while their cores are idle.
+  spareWorkers: 1,
 };
 
 /** Vitest without a `--mode`. `scripts/full-run.js` raises its scale. */
