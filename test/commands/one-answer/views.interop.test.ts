@@ -28,9 +28,10 @@ function excusesOf(life: Life, source: Source, question: Question): RegExp[] {
     excuses.push(
       /the log begins|does not show|may have made|maybe put|"unknown"|"applied"|also searches the requests/,
     );
-  // If such a condition may have failed, the revisions before it cannot be counted.
+  // A conditional write of an older key may have made no revision, so earlier ones have no number.
   const isUncounted = life.nested.some((at) => needs < at && at <= life.compacted);
-  if (logStart !== undefined && logStart > 1 && isUncounted) excuses.push(/compacted/);
+  if (logStart !== undefined && logStart > 1 && isUncounted)
+    excuses.push(/is compacted; the oldest one left is|changes up to revision \d+ are compacted/);
   return excuses;
 }
 
