@@ -7,6 +7,8 @@ PATH=$PATH:/usr/sbin:/sbin
 packages=linux-image-cloud-amd64,systemd-sysv,udev,dbus,procps,iproute2,curl,jq
 packages=$packages,cryptsetup,e2fsprogs,xfsprogs,etcd-server,etcd-client,age
 packages=$packages,containerd,runc,iptables,busybox-static
+# What docs/installing.md asks of a machine for the archive, beyond a minimal Debian.
+packages=$packages,libatomic1
 mode=fakechroot
 if [ "$(id -u)" = 0 ]; then mode=root; fi
 
