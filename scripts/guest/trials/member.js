@@ -7,6 +7,8 @@ export async function trial(machine) {
   const admin = `. my-cluster/admin/etcdctl.env; ${ETCDCTL}`;
   await machine.boot();
   await removeDebianMember(machine);
+  // The unit starts /usr/local/bin/etcd.
+  await machine.show('etcdkit link etcd');
   await machine.show('etcdkit cluster init a=127.0.0.1 --to my-cluster');
   await machine.show(`cd my-cluster/members\n${STEPS.startMember}`);
   await machine.until('systemctl is-active etcd');

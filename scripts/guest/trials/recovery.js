@@ -20,7 +20,9 @@ export async function trial(machine) {
   const latest = await write(machine, 'later');
   let step = await damage(machine);
   const report = await machine.show(step('etcdkit salvage'));
-  await machine.show(`${report.split('\n').at(-1)}\nsystemctl start etcd`);
+  const [, install] =
+    report.match(/^Put it in place.*\n +(.*)/m) ?? assert.fail('salvage prints no way to install');
+  await machine.show(`${install}\nsystemctl start etcd`);
   assert.deepEqual(await keys(machine), latest);
   await expectAfterKill(machine, latest);
 
