@@ -12,7 +12,7 @@ import type { ServerConfig } from '../server/config/server-config.js';
 import type { RowBatch } from '../storage/backend/backend.js';
 import { createLmdbDatabase } from '../storage/backend/lmdb-builder.js';
 import { MemoryBackend, type MemoryDisk } from '../storage/backend/memory.js';
-import { endsWithPage } from '../storage/snap/snapshot-checksum.js';
+import { endsWithPage, hasHash } from '../storage/snap/hash-place.js';
 import { planChanges } from '../tools/files/snapshot-restore/restored-rows.js';
 import {
   type RestoreFormat,
@@ -66,7 +66,7 @@ async function restoreFile(
     walDirectory: memberDirectories(config.dataDir, config.walDir ?? '').wal,
     cluster: clusterOf(config),
     format,
-    skipsHashCheck: endsWithPage(size),
+    skipsHashCheck: endsWithPage(size) && !(await hasHash(nodeFs, path)),
     bumpRevision: 0n,
     initialMemoryMapBytes: 0n,
   });

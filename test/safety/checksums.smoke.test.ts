@@ -23,6 +23,12 @@ const replacing =
   (bytes) =>
     Buffer.from(bytes.toString('latin1').replaceAll(old, text), 'latin1');
 const changeValue = replacing('GOOD', 'EVIL');
+/** As `dd bs=64k conv=sync` copies a file. */
+const padded: Damage = (bytes) => Buffer.concat([bytes], Math.ceil(bytes.length / 65536) * 65536);
+const CHANGED_VALUES: [string, Damage][] = [
+  ['a changed value', changeValue],
+  ['a changed value and padding', (bytes) => padded(changeValue(bytes))],
+];
 
 async function damageFile(path: string, damage: Damage): Promise<void> {
   await writeFile(path, damage(await readFile(path)));
@@ -48,7 +54,7 @@ async function expectNoDirectory(site: Site, line: string, reason: RegExp): Prom
 }
 
 it.each<[string, Damage, RegExp]>([
-  ['a changed value', changeValue, /sha-?256/i],
+  ...CHANGED_VALUES.map((row): [string, Damage, RegExp] => [...row, /sha-?256/i]),
   ['no hash', (bytes) => bytes.subarray(0, -32), /missing hash/],
 ])('a snapshot with %s becomes no data directory', async (_, damage, reason) => {
   const site = await Site.start();
@@ -60,14 +66,14 @@ it.each<[string, Damage, RegExp]>([
   await expectNoDirectory(site, `backup restore ${path}`, reason);
 });
 
-it('no command copies a key from a snapshot with a changed value', async () => {
+it.each(CHANGED_VALUES)('no command copies a key from a snapshot with %s', async (_, damage) => {
   const site = await Site.start();
   const path = site.newPath();
   await site.member.put('/k', 'GOOD');
   await site.member.del('/k');
   await site.member.save(path);
   await site.member.compact();
-  await damageFile(path, changeValue);
+  await damageFile(path, damage);
   for (const line of ['undelete /k', 'revert /k --rev=3 --yes', 'cp /k /copy --rev=2']) {
     expectRefusal(await site.run(`${line} --from=${path} ${site.member.endpoints}`), 'is damaged');
     expect(await site.revision()).toBe(4);
@@ -129,18 +135,23 @@ it.each(['snapshot save PATH', 'snapshot save -', 'backup run --to=-'])(
   },
 );
 
-it('a snapshot with a changed value passes no check, and starts no test server', async () => {
-  const site = await Site.start();
-  const path = site.newPath();
-  const checks = ['snapshot status', 'db verify', 'backup verify'];
-  await site.member.put('/k', 'GOOD');
-  await site.member.save(path);
-  for (const check of checks) await succeed(`${check} ${path}`);
-  await damageFile(path, changeValue);
-  for (const check of checks) expect((await run(`${check} ${path}`)).exitCode, check).not.toBe(0);
-  await expect(verifyBackup(path)).rejects.toThrow('is damaged');
-  await expect(startEtcd({ snapshot: path }).then((etcd) => etcd.stop())).rejects.toThrow('sha256');
-});
+it.each(CHANGED_VALUES)(
+  'a snapshot with %s passes no check, and starts no server',
+  async (_, damage) => {
+    const site = await Site.start();
+    const path = site.newPath();
+    const checks = ['snapshot status', 'db verify', 'backup verify'];
+    await site.member.put('/k', 'GOOD');
+    await site.member.save(path);
+    for (const check of checks) await succeed(`${check} ${path}`);
+    await damageFile(path, damage);
+    for (const check of checks) expect((await run(`${check} ${path}`)).exitCode, check).not.toBe(0);
+    await expect(verifyBackup(path)).rejects.toThrow('is damaged');
+    await expect(startEtcd({ snapshot: path }).then((etcd) => etcd.stop())).rejects.toThrow(
+      'sha256',
+    );
+  },
+);
 
 it.each([
   ['manifest', '.json'],

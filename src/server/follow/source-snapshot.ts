@@ -5,7 +5,8 @@ import type { Bucket, Row } from '../../storage/backend/backend.js';
 import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
 import { FileAppender } from '../../storage/file-appender.js';
 import { mainRevisionOf } from '../../storage/mvcc/revision-key.js';
-import { HASH_BYTES, SnapshotChecksum } from '../../storage/snap/snapshot-checksum.js';
+import { HASH_BYTES } from '../../storage/snap/hash-place.js';
+import { SnapshotChecksum } from '../../storage/snap/snapshot-checksum.js';
 import { unavailable } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 

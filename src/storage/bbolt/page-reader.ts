@@ -255,6 +255,14 @@ export async function hasBothMetaPages(file: FileHandle): Promise<boolean> {
   return typeof first !== 'string' && (await readMetaAt(file, first.pageBytes)) !== undefined;
 }
 
+/** Whether the meta pages describe two trees, as after any commit. Those of a snapshot describe one. */
+export async function hasTwoStates(file: FileHandle): Promise<boolean> {
+  const first = decodeMetaPage(await file.read(0, PAGE_BYTES), 0);
+  if (typeof first === 'string') return false;
+  const second = await readMetaAt(file, first.pageBytes);
+  return second !== undefined && second.root !== first.root;
+}
+
 /** Returns the valid meta page with the newer transaction. */
 async function readMeta(file: FileHandle): Promise<BboltMeta> {
   const first = decodeMetaPage(await file.read(0, PAGE_BYTES), 0);

@@ -4,27 +4,11 @@ import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { workerProgram } from '../../base/platform/process/worker-program.js';
 import { BboltError } from '../bbolt/bbolt-error.js';
 import { FileGrowth } from '../file-growth.js';
+import { HASH_BYTES, hashOffsetIn, hasTrailingHash, SECTOR_BYTES } from './hash-place.js';
 import { openSha256, SHA256_PROGRAM, THREAD_FROM_BYTES } from './sha256.js';
 
-/** Length of the hash at the end of a saved snapshot. */
-export const HASH_BYTES = 32;
-/**
- * Page sizes are multiples of this number, so the file size modulo this number shows whether a hash
- * follows the pages.
- */
-const SECTOR_BYTES = 512;
 /** A file is hashed in steps of this length. */
 const STEP_BYTES = 4 * 1024 * 1024;
-
-/** Returns whether a file of this size ends with a hash of its content. */
-export function hasTrailingHash(bytes: number): boolean {
-  return bytes % SECTOR_BYTES === HASH_BYTES;
-}
-
-/** Returns whether a file of this size may be a member's database, which never had a hash. */
-export function endsWithPage(bytes: number): boolean {
-  return bytes % SECTOR_BYTES === 0;
-}
 
 /**
  * Computes the SHA-256 of a snapshot as the snapshot is received, and compares the result with the
@@ -82,7 +66,7 @@ export class SnapshotChecksumError extends Error {
 }
 
 /**
- * Verifies the hash at the end of a file, if there is one. A copy of a member's `db` has no hash.
+ * Verifies the hash after the pages of a file, if there is one. A copy of a member's `db` has no hash.
  * @param onRead called periodically with the bytes read so far; if it throws, reading stops
  * @throws SnapshotChecksumError
  * @throws BboltError if the file ends neither with a page nor with a hash
@@ -95,14 +79,15 @@ export async function verifyTrailingHash(
 ): Promise<void> {
   const file = await fs.open(path, { read: true });
   try {
-    const size = await file.size();
-    if (!hasTrailingHash(size)) {
+    const offset = await hashOffsetIn(file);
+    if (offset === undefined) {
+      const size = await file.size();
       const left = size % SECTOR_BYTES;
       if (left === 0) return;
       const reason = `the file ends with neither a whole page nor a hash: its size is ${left} bytes more than a multiple of ${SECTOR_BYTES}`;
       throw new BboltError({ file: path, offset: size - left }, reason);
     }
-    await verifyHash(file, FileGrowth.complete(size), onRead);
+    await verifyHash(file, FileGrowth.complete(offset + HASH_BYTES), onRead);
   } finally {
     await file.close();
   }

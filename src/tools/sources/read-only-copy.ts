@@ -8,7 +8,7 @@ import { FOLLOW_STATE_KEY } from '../../storage/follow-rows.js';
 import { encodeMainRevision } from '../../storage/mvcc/revision-key.js';
 import { findBucket } from '../../storage/offline/database.js';
 import { openKeyspace } from '../../storage/offline/keyspace.js';
-import { hasTrailingHash } from '../../storage/snap/snapshot-checksum.js';
+import { hasHash } from '../../storage/snap/hash-place.js';
 import {
   type RestoredCluster,
   restoreSnapshot,
@@ -102,7 +102,6 @@ async function restore(
   dataDirectory: string,
   { logger, cluster, onProgress }: CopyDataOptions,
 ): Promise<boolean> {
-  const size = (await nodeFs.stat(path))?.size ?? 0;
   const request = {
     fs: nodeFs,
     clock: nodeClock,
@@ -117,7 +116,7 @@ async function restore(
     onProgress,
   } as const;
   try {
-    await restoreSnapshot({ ...request, skipsHashCheck: !hasTrailingHash(size) });
+    await restoreSnapshot({ ...request, skipsHashCheck: !(await hasHash(nodeFs, path)) });
     return true;
   } catch (error) {
     if (!(error instanceof SnapshotChecksumError)) throw error;

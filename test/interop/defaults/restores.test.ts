@@ -2,9 +2,10 @@
 
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
+import { execa } from 'execa';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DAY } from '../../../src/base/period.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
@@ -16,6 +17,7 @@ import { backedUp } from '../../commands/sources/support.js';
 import { Site } from '../../commands/timelines/site.js';
 import { freePort } from '../../support/loopback.js';
 import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
+import { REAL_FILES_PROGRAM } from '../../support/real-programs.js';
 import { runCommand } from '../../support/run-command.js';
 
 const BILLION = 1_000_000_000;
@@ -328,6 +330,46 @@ describe.runIf(hasRealEtcd)('the files of other tools', () => {
       );
       expect(await valueIn(site, directory)).toBe('saved');
     }
+  });
+
+  it.each([1, 512, 65536 - 32])(
+    'are restored and stored with %i zeros after the hash',
+    async (zeros) => {
+      const { site, snapshot } = await snapshotSite();
+      const [padded, plain] = [site.newPath(), site.newPath()];
+      await writeFile(padded, Buffer.concat([snapshot, Buffer.alloc(zeros)]));
+      for (const format of ['etcd', 'etcdkit']) {
+        for (const command of ['snapshot restore', 'backup restore']) {
+          const directory = site.newPath();
+          await site.succeed(`${command} ${padded} --data-dir=${directory} --format=${format}`);
+          expect(await valueIn(site, directory)).toBe('saved');
+        }
+      }
+      expect((await site.succeed(`backup verify ${padded}`)).stderr).toBe('');
+      await site.succeed(`backup run --from=${padded} --to=${site.store}`);
+      for (const source of [padded, site.store]) {
+        await site.succeed(`backup restore ${source} --to-snapshot=${plain}`);
+        expect((await readFile(plain)).equals(snapshot)).toBe(true);
+        await rm(plain);
+      }
+    },
+  );
+
+  it('leave no hash to check in a member that etcdutl has restored from a padded one', async () => {
+    const { site } = await snapshotSite();
+    // With free pages, the restore does not write over the hash.
+    for (const value of ['x'.repeat(200_000), 'saved', 'saved']) await site.member.put('/a', value);
+    await site.member.client.kv.compact({ revision: await site.revision(), physical: true });
+    await site.member.put('/b', 'frees the pages');
+    const [padded, directory] = [site.newPath(), site.newPath()];
+    await site.member.save(padded);
+    const hash = (await readFile(padded)).subarray(-32);
+    await appendFile(padded, Buffer.alloc(4096 - 32));
+    const restore = ['snapshot', 'restore', padded, `--data-dir=${directory}`, '--skip-hash-check'];
+    await execa(REAL_FILES_PROGRAM, restore);
+    const database = `${directory}/member/snap/db`;
+    expect((await readFile(database)).includes(hash)).toBe(true);
+    expect(await valueIn(site, database)).toBe('saved');
   });
 
   it('are called damaged if they have gained a byte, and only a database may skip the hash', async () => {

@@ -3,7 +3,7 @@ import { isoText } from '../../../base/period.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { chunksOfFile } from '../../../storage/file-chunks.js';
-import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
+import { HASH_BYTES, hashOffsetOf } from '../../../storage/snap/hash-place.js';
 import type { SnapshotPart, SnapshotSource } from '../../files/snapshots/snapshot-source.js';
 import { damagePhrase } from '../../replay/examination/file-verdict.js';
 import { unlessRefused } from '../../stores/store.js';
@@ -33,6 +33,7 @@ import type { BackupJob } from './job.js';
 /** A snapshot file that has passed all checks. */
 export interface CheckedSnapshot {
   readonly path: string;
+  /** Its length without any padding, which etcdutl refuses, and which is therefore not stored. */
   readonly bytes: number;
   readonly facts: SnapshotFacts;
   readonly cluster: SnapshotCluster;
@@ -49,8 +50,8 @@ export interface CheckedSnapshot {
 export async function checkSnapshotFile(path: string, clues: TimeClues): Promise<CheckedSnapshot> {
   const damage = await damagePhrase(nodeFs, path);
   if (damage !== undefined) throw new ToolError('failed', `${path} ${damage}`);
-  const bytes = (await nodeFs.stat(path))?.size ?? 0;
-  if (!hasTrailingHash(bytes)) {
+  const hashOffset = await hashOffsetOf(nodeFs, path);
+  if (hashOffset === undefined) {
     const hint = `if it is a member's database, "backup restore FILE --skip-hash-check --to-snapshot NEW_FILE" makes a snapshot of it`;
     throw new ToolError('failed', `${path} has no hash at its end, so it may be incomplete`, {
       hint,
@@ -67,7 +68,7 @@ export async function checkSnapshotFile(path: string, clues: TimeClues): Promise
   ];
   const original = clues.manifest;
   const doubt = original === undefined ? await doubtOfFile(nodeFs, path) : original.doubt;
-  return { path, bytes, facts, cluster, time, original, doubt };
+  return { path, bytes: hashOffset + HASH_BYTES, facts, cluster, time, original, doubt };
 }
 
 /** Where a snapshot file goes in a store. */
@@ -212,9 +213,11 @@ function sourceOf(file: CheckedSnapshot, clusterId: string, before?: Manifest): 
     doubt: file.doubt,
     async *snapshot(): AsyncGenerator<SnapshotPart> {
       let remainingBytes = bytes;
-      for await (const blob of chunksOfFile(nodeFs, path)) {
+      for await (const chunk of chunksOfFile(nodeFs, path)) {
+        const blob = chunk.subarray(0, remainingBytes);
         remainingBytes -= blob.length;
         yield { blob, remainingBytes };
+        if (remainingBytes === 0) return;
       }
     },
   };

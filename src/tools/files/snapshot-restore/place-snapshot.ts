@@ -2,11 +2,8 @@ import { isSystemError } from '../../../base/platform/errno.js';
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
 import { FileAppender } from '../../../storage/file-appender.js';
 import { FileGrowth } from '../../../storage/file-growth.js';
-import {
-  HASH_BYTES,
-  hasTrailingHash,
-  verifyHash,
-} from '../../../storage/snap/snapshot-checksum.js';
+import { HASH_BYTES, hashOffsetIn } from '../../../storage/snap/hash-place.js';
+import { verifyHash } from '../../../storage/snap/snapshot-checksum.js';
 
 /** Number of bytes that are copied at once. `FileAppender` starts a write for each such part. */
 const COPY_BYTES = 1024 * 1024;
@@ -34,8 +31,9 @@ export async function placeSnapshot(
   check: () => Promise<void>,
 ): Promise<void> {
   const { fs, skipsHashCheck, onProgress } = options;
-  const size = await source.size();
-  const bytes = skipsHashCheck && hasTrailingHash(size) ? size - HASH_BYTES : size;
+  const hashOffset = await hashOffsetIn(source);
+  const size = hashOffset === undefined ? await source.size() : hashOffset + HASH_BYTES;
+  const bytes = skipsHashCheck ? (hashOffset ?? size) : size;
   const isMoved = options.isDisposable === true && (await move(fs, source.path, path));
   const file = await fs.open(path, { read: true, write: true, exclusive: !isMoved });
   const growth = isMoved ? FileGrowth.complete(bytes) : new FileGrowth();

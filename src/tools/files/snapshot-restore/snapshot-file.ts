@@ -4,7 +4,8 @@ import { ToolError } from '../../../base/tool-error.js';
 import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
 import { chunksOfFile } from '../../../storage/file-chunks.js';
 import { isLmdbFile } from '../../../storage/offline/database.js';
-import { HASH_BYTES, hasTrailingHash, withHash } from '../../../storage/snap/snapshot-checksum.js';
+import { hashOffsetIn } from '../../../storage/snap/hash-place.js';
+import { withHash } from '../../../storage/snap/snapshot-checksum.js';
 import { readBboltFile } from '../bbolt/read-bbolt.js';
 import { checkFile, damageText } from '../database/verify-file.js';
 import { latestRevision, lostRowsFault, planBump, standbyRevision } from './restored-rows.js';
@@ -47,10 +48,10 @@ export async function snapshotFileOf(
 
 /** Returns false if the file had none. */
 async function removeHash(path: string): Promise<boolean> {
-  return withOpenFile(nodeFs, path, { write: true }, async (file) => {
-    const size = await file.size();
-    if (hasTrailingHash(size)) await file.truncate(size - HASH_BYTES);
-    return hasTrailingHash(size);
+  return withOpenFile(nodeFs, path, { read: true, write: true }, async (file) => {
+    const offset = await hashOffsetIn(file);
+    if (offset !== undefined) await file.truncate(offset);
+    return offset !== undefined;
   });
 }
 

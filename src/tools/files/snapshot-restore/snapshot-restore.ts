@@ -18,9 +18,8 @@ import type { ConfState } from '../../../storage/conf-state.js';
 import type { ImportRecord } from '../../../storage/import-record.js';
 import { withImportRecord } from '../../../storage/mvcc/imported-rows.js';
 import { DatabaseRowError } from '../../../storage/offline/row-error.js';
+import { endsWithPage, hashOffsetIn } from '../../../storage/snap/hash-place.js';
 import {
-  endsWithPage,
-  hasTrailingHash,
   SnapshotChecksumError,
   verifyTrailingHash,
 } from '../../../storage/snap/snapshot-checksum.js';
@@ -150,8 +149,8 @@ async function restoreFrom(
   options: SnapshotRestoreOptions,
 ): Promise<void> {
   const { fs, clock, dataDirectory, walDirectory, takeDirectory, format, cluster } = options;
-  const size = await source.size();
-  if (!hasTrailingHash(size) && !options.skipsHashCheck) throw missingHash(size, options);
+  if (!options.skipsHashCheck && (await hashOffsetIn(source)) === undefined)
+    throw missingHash(await source.size(), options);
   const target = await RestoreTarget.prepare(fs, dataDirectory, walDirectory, takeDirectory);
   const path = join(target.snapDirectory, DATABASE_NAMES[format]);
   try {

@@ -19,7 +19,7 @@ import { mayBeOfRestore } from '../../../storage/offline/log-coverage.js';
 import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { MetaReader } from '../../../storage/offline/meta-reader.js';
 import { DatabaseRowError } from '../../../storage/offline/row-error.js';
-import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
+import { hasHash } from '../../../storage/snap/hash-place.js';
 import { withDatabase } from '../../files/database/database.js';
 import { decodeRow } from '../../files/database/decode-row.js';
 import { renamedBucketFault } from '../../files/database/renamed-bucket.js';
@@ -119,7 +119,7 @@ export async function withCheck(
  */
 async function hasLostIndex(fs: Fs, { path, position }: ExaminedDatabase): Promise<boolean> {
   if (position?.appliedIndex !== 0) return false;
-  if (!hasTrailingHash((await fs.stat(path))?.size ?? 0)) return true;
+  if (!(await hasHash(fs, path))) return true;
   const meta = await withDatabase(fs, path, (database) => rowsOf(database, 'meta'));
   return meta.some((row) => decodeRow(path, 'meta', row).kind !== 'revision');
 }

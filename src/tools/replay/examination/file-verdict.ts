@@ -2,7 +2,7 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import { withOpenFile } from '../../../base/platform/files/whole-file.js';
 import { hasBothMetaPages } from '../../../storage/bbolt/page-reader.js';
 import { isLmdbFile } from '../../../storage/offline/database.js';
-import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
+import { hashOffsetIn } from '../../../storage/snap/hash-place.js';
 import {
   checkFile,
   type FileCheck,
@@ -50,7 +50,7 @@ export async function caveatsOf(fs: Fs, path: string): Promise<string[]> {
   if (await isLmdbFile(fs, path)) return [];
   return withOpenFile(fs, path, { read: true }, async (file) => {
     const caveats: string[] = [];
-    if (!hasTrailingHash(await file.size())) caveats.push(NO_HASH);
+    if ((await hashOffsetIn(file)) === undefined) caveats.push(NO_HASH);
     if (!(await hasBothMetaPages(file))) caveats.push(ONE_META_PAGE);
     return caveats;
   });

@@ -1,6 +1,6 @@
 import { ToolError } from '../../../base/tool-error.js';
 import { restoreOf, termAt } from '../../../storage/offline/log-coverage.js';
-import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
+import { hasHash } from '../../../storage/snap/hash-place.js';
 import { databasePath } from '../../files/database/database.js';
 import { revisionOf } from '../../replay/examination/compare-members.js';
 import {
@@ -80,7 +80,7 @@ export async function backupCopies(
   const copy = await wholeCopy(view, unproven ? alone : compared, source);
   const full: BackupCopy = {
     ...copy,
-    hasHash: hasTrailingHash((await fs.stat(alone.path))?.size ?? 0),
+    hasHash: await hasHash(fs, alone.path),
     position: unproven ? undefined : copy.position,
     unproven,
     isExtended: false,

@@ -2,10 +2,8 @@ import { createHash } from 'node:crypto';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FsOperation } from '../../../../src/base/platform/files/memory-fs.js';
-import {
-  hasTrailingHash,
-  SnapshotChecksum,
-} from '../../../../src/storage/snap/snapshot-checksum.js';
+import { hasTrailingHash } from '../../../../src/storage/snap/hash-place.js';
+import { SnapshotChecksum } from '../../../../src/storage/snap/snapshot-checksum.js';
 import {
   SnapshotFile,
   SnapshotSaveError,
