@@ -184,12 +184,11 @@ describe.each(sampled(CASES, 5))('the log of %s (%s)', (server, shape) => {
           [revision, key, value, isLikeExpiry(revision) ? '' : user].join(' '),
         )
         .sort();
-    if (shape !== 'wal-dir') {
-      const stored = await history(memberOf(aged));
-      const left = record.changes.filter(({ revision }) => revision > record.compacted);
-      expect([stored.texts, stored.exitCode]).toEqual([textsOf(left), 0]);
-    }
     const logged = await history(logOf(aged));
+    const { texts, exitCode } = await history(memberOf(aged));
+    expect([texts, exitCode]).toEqual([logged.texts, logged.exitCode]);
+    const left = record.changes.filter(({ revision }) => revision > record.compacted);
+    expect(texts).toEqual(expect.arrayContaining(textsOf(left)));
     const revisions = new Set(committed.map(({ revision }) => revision));
     const firstClear = clear.find(({ revision }) => revision !== undefined)?.revision ?? 0;
     const inLog = record.changes.filter(({ revision }) => revisions.has(revision));

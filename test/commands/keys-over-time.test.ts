@@ -66,19 +66,17 @@ revision ${first + 4}: created, 0 bytes
   const compacted = `revision ${first + 1}: version 2, 12 bytes
 revision ${first + 2} h/ab: created, 5 bytes
 `;
-  for (const source of [[], [join(directory.path, 'history.db')], [etcd.dataDirectory ?? '']]) {
+  const logged = await run(['history', 'h/a', '--summary', etcd.dataDirectory ?? '']);
+  expect(logged.stdout).toContain(`\n4 changes up to revision ${first + 4}\n`);
+  for (const source of [[], [join(directory.path, 'history.db')]]) {
     const known = await run(['history', 'h/a', '--summary', '--limit', '1', ...source]);
-    // Ignore the time of the change: it comes from the log, which is available only in a data
-    // directory.
-    expect(known.stdout.replace(/, not before .*/, '')).toBe(
+    expect(known.stdout).toBe(
       `revision ${first + 4}: created, 0 bytes
 3 changes up to revision ${first + 4}; those before revision ${first + 1} are compacted
 `,
     );
     const all = await run(['history', 'h/a', '--summary', ...source]);
-    expect(all.stdout.split('\n')[0]?.replace(/, not before .*/, '')).toBe(
-      compacted.split('\n')[0],
-    );
+    expect(all.stdout.split('\n')[0]).toBe(compacted.split('\n')[0]);
     const prefix = await run(['history', 'h/', '--prefix', '--summary', ...source]);
     expect(prefix.stdout.split('\n')[0]).toBe(compacted.split('\n')[1]);
   }

@@ -172,7 +172,7 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
    * and otherwise "no change is known".
    */
   #noChanges({ summary, completeness }: ReadResult<HistorySummary>): string {
-    if (completeness.has('stale-database') || summary.isCompactionReported)
+    if (completeness.has('stale-database', 'missing-in-log') || summary.isCompactionReported)
       return 'no change is known';
     const isCompacted = summary.compacted > 1 && !this.#hasStart;
     const isPartial = isCompacted || completeness.shortfalls.length > 0;
@@ -186,13 +186,12 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
     return isPartial && !isProved ? 'no change is known' : 'no changes';
   }
 
-  *#hints({ count, hasUnreadLog }: HistorySummary): Generator<string> {
+  *#hints({ count }: HistorySummary): Generator<string> {
     const { first, asksForTimes } = this.#options;
     if (count === 0 && this.#isOneKey && first === undefined && this.#isToEnd) {
       const source = asksForTimes ? ', and --from names a source without a key' : '';
       yield `--prefix shows all keys that begin with this one${source}`;
     }
-    if (hasUnreadLog) yield '--start-rev 1 and --since also read what only the WAL has';
   }
 }
 

@@ -9,6 +9,7 @@ import type { Watcher } from '../../client/watcher.js';
 import { Event_EventType as EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { keyVersions } from '../../tools/read/key-versions.js';
+import { hasLog } from '../../tools/sources/abilities.js';
 import {
   type KeySource,
   keyAt,
@@ -92,6 +93,7 @@ function historyPage(context: KeyPagesContext, newest: KeyValue): Page {
     progress,
     reload: 'at-end',
     load: async (page) => {
+      if (hasLog(source)) await source.supplement();
       const { done, value } = await versions.next();
       if (done !== true) {
         page.append([...changeText(value, options).split('\n'), '']);
@@ -116,6 +118,7 @@ export function changesPage(context: KeyPagesContext, range: SourceRange, name: 
   const readFile = async (page: TextPage): Promise<void> => {
     // Only the lines are kept, because the values may be large.
     let latest: string[] = [];
+    if (hasLog(source)) await source.supplement();
     for await (const changes of source.changes({ range })) {
       if (isClosed) return;
       latest = [...latest, ...changes.slice(-MAX_CHANGES).map(textOf)].slice(-MAX_CHANGES);

@@ -4,6 +4,7 @@
  * changes no source has. `read.ts` explains questions.
  */
 
+import { boundsOf, isOneKey, overlap, type RangeBounds } from '../../base/range-bounds.js';
 import type { Shortfall } from '../../base/shortfall.js';
 import { marked } from '../decoding/secret-value.js';
 import { hasLog, isJoined, obstaclesOf } from '../sources/abilities.js';
@@ -24,6 +25,12 @@ import type { Question } from './read.js';
 const MAX_HELD_BYTES = 32 * 1024 * 1024;
 /** Estimated size in bytes of a change without its values. */
 const CHANGE_BYTES = 500;
+
+const UNLISTED_WRITE: Shortfall = {
+  kind: 'missing-in-log',
+  text: 'the WAL has requests that may have changed these keys, but does not show what they did',
+  hint: '"wal grep" shows the requests, and another --from adds backups',
+};
 
 interface HistoryQuestionOptions extends HistoryOptions {
   /**
@@ -68,11 +75,6 @@ export interface HistorySummary
   readonly restores: readonly Restore[];
   /** See {@link timelineFlags}. Empty without `namesTimeline`. */
   readonly timelineFlags: readonly string[];
-  /**
-   * Whether the source has a write-ahead log that may have changes from before the compaction. That
-   * log is read only if the user names a first revision or a time, so the command hints at it.
-   */
-  readonly hasUnreadLog: boolean;
   /** @throws ToolError if a part of the selection has matched nothing */
   requireMatch(sourceName: string): void;
 }
@@ -90,6 +92,8 @@ export function historyQuestion(
       const compaction = isCut ? undefined : lostByCompaction(source, reader, span, options);
       for (const each of [compaction ?? [], await lostChanges(source, reader, span.from)].flat())
         report(each);
+      if (reader.count === 0 && span.from === 0 && (await hasUnlistedWrite(source, reader, range)))
+        report(UNLISTED_WRITE);
       // Whatever was opened so far was needed, if only for the times and users of the changes.
       for (const each of obstaclesOf(source)) if (each.kind === 'unread') report(each);
       const origins = obstaclesOf(source).filter(({ kind }) => kind === 'lost-changes');
@@ -109,7 +113,6 @@ export function historyQuestion(
         restores: restoresIn(source, { from: span.from, to: revision }),
         timelineFlags: flags,
         deletedNamespaces: objects?.deletions ?? [],
-        hasUnreadLog: hasLog(source) && span.from === 0 && compacted > 0,
         requireMatch: (sourceName) => objects?.requireMatch(sourceName, compacted),
       };
     },
@@ -230,6 +233,19 @@ function lostByCompaction(
   const when = period?.since && chronology && boundsText(chronology.boundsOf(compacted));
   const text = `the changes up to revision ${compacted}${when ? `, made ${when},` : ''} are compacted`;
   return { kind: 'lost-changes', text, hint: whereOlderChangesAre(source) };
+}
+
+/** An empty list must not pass for "nothing has happened" if the log has a request for the keys. */
+async function hasUnlistedWrite(
+  source: KeySource,
+  { objects }: HistoryReader,
+  range: SourceRange,
+): Promise<boolean> {
+  const wanted = boundsOf(range);
+  const isWanted = (keys: RangeBounds): boolean =>
+    overlap(keys, wanted) && (objects?.overlaps(keys) ?? true);
+  // A single key without any change does not exist, and so may have ended with a lease.
+  return hasLog(source) && source.hasUnlistedWrite(isWanted, isOneKey(wanted));
 }
 
 function whereOlderChangesAre(source: KeySource): string {

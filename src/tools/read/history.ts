@@ -3,7 +3,7 @@ import { FROM_KEY_END } from '../../base/key-range.js';
 import type { OperationOptions } from '../../base/operation.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
-import { isJoined, partsIn } from '../sources/abilities.js';
+import { hasLog, isJoined, partsIn } from '../sources/abilities.js';
 import { type OriginalChange, withOrigins } from '../sources/change-origins.js';
 import { clipped, knownKey, lossesIn, reachBack } from '../sources/gaps.js';
 import { type HistoryRequest, type KeyChange, keyHistory } from '../sources/key-history.js';
@@ -137,6 +137,7 @@ export class HistoryReader {
       keptFrom,
       knownVersion: kept,
       acceptsLoss: true,
+      isWhatIsLeft: from === 0 && hasLog(source),
     };
     const gaps = this.#isOneKey ? lossesIn(revisions, from, to) : [];
     const batches =

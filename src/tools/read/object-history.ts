@@ -1,3 +1,5 @@
+import { keyBytes } from '../../base/bytes.js';
+import type { RangeBounds } from '../../base/range-bounds.js';
 import { matchesContent } from '../decoding/content-match.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import { DEFINITIONS_DIRECTORY, definedResource } from '../decoding/definitions.js';
@@ -13,7 +15,7 @@ import {
   requireKnownKinds,
   SelectionMatches,
 } from '../decoding/selection-matches.js';
-import { isJoined } from '../sources/abilities.js';
+import { hasLog, isJoined } from '../sources/abilities.js';
 import { gapAround, knownKey, revisionBefore } from '../sources/gaps.js';
 import { type HistoryRequest, type KeyChange, keyHistory } from '../sources/key-history.js';
 import { findMatches, selectChanges, selectKeys } from '../sources/selected-objects.js';
@@ -69,9 +71,13 @@ export class ObjectHistory {
     // and an end moves forward to its last revision.
     const start = { source, revision: (gapAround(revisions, first)?.from ?? first + 1) - 1 };
     const end = Math.max(start.revision, gapAround(revisions, last)?.to ?? last);
+    // The first state of a purged log is incomplete, and listing it would mark the answer as such.
+    // The database's first state has all that is known of it and has not changed since.
+    const stored = request.isWhatIsLeft && hasLog(source) && (await source.database?.revisions());
+    const listed = stored ? { source, revision: Math.max(1, stored.compacted) } : start;
     const keys = await selectChanges(
       source,
-      [start.revision, end],
+      [listed.revision, stored ? Math.max(listed.revision, end) : end],
       this.#selection,
       this.#decoding,
     );
@@ -104,7 +110,7 @@ export class ObjectHistory {
         : changes.filter((change) => this.#hasSelectedContent(change, selector));
     }
     for (const life of this.#lives.values()) life.unchangedUpTo(last);
-    await this.#findUnchangedMatches(start, selector);
+    await this.#findUnchangedMatches(listed, selector);
   }
 
   /**
@@ -185,6 +191,12 @@ export class ObjectHistory {
   get needsEarlierChanges(): boolean {
     const isUnmatched = this.#unknownKinds.length > 0 || this.#matches.unmatched() !== undefined;
     return isUnmatched || this.deletions.length > 0;
+  }
+
+  /** Whether some keys may be those of selected objects. Call it after {@link changes}. */
+  overlaps({ start, end }: RangeBounds): boolean {
+    const endBytes = end === undefined ? undefined : keyBytes(end);
+    return this.#selector?.overlaps(keyBytes(start), endBytes) ?? false;
   }
 
   /** @throws ToolError if a kind is unknown, or a part of the selection has matched nothing */

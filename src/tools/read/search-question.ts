@@ -80,8 +80,6 @@ export function searchQuestion(
       const end = searchesHistory && isJoined(source) ? wanted.state.revision : undefined;
       const revision = end ?? (await pastRevision(source, wanted, times));
       const from = await firstRevision(source, since, times);
-      // A search for a leaked value must find what a compaction has left in the WAL.
-      if (searchesHistory && since === undefined && hasLog(source)) await source.supplement();
       const unsearched = new UnsearchedValues();
       const onUnsearched = (value: UnsearchedValue): void => {
         if (value.keyValue.modRevision >= from) unsearched.add(value);

@@ -1,3 +1,4 @@
+import type { RangeBounds } from '../../base/range-bounds.js';
 import type { Shortfall } from '../../base/shortfall.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { Lineage, Restore } from './lineage.js';
@@ -86,6 +87,17 @@ export interface LoggedSource extends ExtensibleSource {
    * answer, so a log that cannot be read is a shortfall, and no error.
    */
   supplement(): Promise<void>;
+  /**
+   * Whether the log has a request that may have written some keys, but gives no readable change.
+   * The first requests of a purged log often have no known revision, and the end of an older lease
+   * does not name its keys.
+   * @param isWanted tests the keys that a request names
+   * @param countsLeases whether the end of such a lease counts
+   */
+  hasUnlistedWrite(
+    isWanted: (keys: RangeBounds) => boolean,
+    countsLeases: boolean,
+  ): Promise<boolean>;
 }
 
 /** The timeline that a history follows. */

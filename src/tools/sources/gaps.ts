@@ -2,7 +2,7 @@ import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { extendTo, isJoined, isUncertainAt, partsIn } from './abilities.js';
+import { extendTo, hasLog, isJoined, isUncertainAt, partsIn } from './abilities.js';
 import {
   type Gap,
   type KeySource,
@@ -166,9 +166,9 @@ export async function* newestFirst(source: KeySource): AsyncGenerator<RevisionSp
 
 /**
  * Makes the changes from the revision `from` on readable, by opening backups and logs as needed.
- * Without `from`, a joined history opens all its places. A single data directory then does not read
- * its log, which is slow, and so offers only the history in its database.
+ * Without `from`, that is all that is left in any of them.
  */
 export async function reachBack(source: KeySource, from = 0): Promise<void> {
-  if (from > 0 || isJoined(source)) await extendTo(source, Math.max(0, from - 1));
+  if (from === 0 && hasLog(source)) await source.supplement();
+  else await extendTo(source, Math.max(0, from - 1));
 }

@@ -7,6 +7,7 @@ import type { TimeEvidence } from '../../base/time-span.js';
 import { ToolError } from '../../base/tool-error.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { keysOf } from '../../protocol/proto/requests/writes.js';
 import { isComplete } from '../../storage/offline/log-outline.js';
 import { isMemberFileError } from '../files/members/member-file-error.js';
 import { MemberLog } from '../replay/outcomes/member-log.js';
@@ -123,6 +124,28 @@ export class LogSource implements LoggedSource, UnsortedSource {
     }
   }
 
+  async hasUnlistedWrite(
+    isWanted: (keys: RangeBounds) => boolean,
+    countsLeases: boolean,
+  ): Promise<boolean> {
+    const { compacted } = await this.revisions();
+    const log = compacted > 0 ? await this.#openLogIfReadable() : undefined;
+    const end = (await this.database?.revisions())?.compacted ?? compacted;
+    let isFound = false;
+    await (await log?.outcomes())?.visitWrites({
+      writes: (writes, _outcome, { low }) => {
+        isFound ||= writes.some((write) =>
+          write.kind === 'revoke'
+            ? countsLeases && !write.isComplete && low <= end
+            : low <= compacted && isWanted(keysOf(write.kind === 'put' ? write.put : write)),
+        );
+      },
+      // A gap is a fault of the log, which `origins` reports.
+      gap: () => {},
+    });
+    return isFound;
+  }
+
   shortfalls(): Shortfall[] {
     const found = this.database?.shortfalls() ?? [];
     for (const text of this.#missing) found.push({ kind: 'missing-in-log', text });
@@ -168,6 +191,8 @@ export class LogSource implements LoggedSource, UnsortedSource {
       request.revision,
       isLookUp ? undefined : request.range,
     );
+    const kept = isLookUp && source !== this.database && (await this.#keptPage(request));
+    if (kept) return kept;
     const page = await source.page({ ...request, revision });
     // A value that may be wrong is as unknown as one that is older than the log.
     const [found] = isLookUp && source !== this.database ? page.keyValues : [];
@@ -302,6 +327,18 @@ export class LogSource implements LoggedSource, UnsortedSource {
     return [rebuilt.source, Math.min(wanted, rebuilt.revision)];
   }
 
+  /**
+   * Returns a key that has not changed between the wanted revision and the compaction. The database
+   * proves that value, whatever the log leaves in doubt.
+   */
+  async #keptPage(request: PageRequest): Promise<KeyPage | undefined> {
+    const { revision } = request;
+    if (revision === undefined) return undefined;
+    const page = await this.database?.page({ ...request, revision: this.#logRange?.end });
+    const [kept] = page?.keyValues ?? [];
+    return page && kept && kept.modRevision <= revision ? { ...page, revision } : undefined;
+  }
+
   /** Whether an uncertain change may have replaced a rebuilt value by a revision. */
   async #mayHaveChanged(range: SourceRange, found: KeyValue, revision: number): Promise<boolean> {
     const keys = boundsOf(range);
@@ -328,12 +365,13 @@ export class LogSource implements LoggedSource, UnsortedSource {
   #reportUnnamedKeys(
     deletions: readonly Uncertainty[],
     logStart: number,
-    { acceptsLoss }: ChangesRequest,
+    { acceptsLoss, isWhatIsLeft }: ChangesRequest,
   ): void {
     const line = `the log begins after revision ${logStart}, and does not name older keys that were deleted with a range or a lease`;
     for (const { keys } of deletions) {
       // The end of a lease may have deleted any key, but seldom one of those that are wanted.
       const mayBeAnyKey = keys.start === '';
+      if (mayBeAnyKey && isWhatIsLeft) continue;
       if (acceptsLoss || mayBeAnyKey) this.#caveat = line;
       else this.#missing.add(line);
     }

@@ -50,7 +50,7 @@ export async function uncompactedStart(
 /**
  * Like {@link recentStarts}, for files and backups. A window has at most a quarter of the span, so
  * those that fail add little to the read of the whole. There are none if the span is known to lack
- * changes, or comes from a log, because only the whole read reports what is missing.
+ * changes, or is to begin within a log, because only the whole read reports what is missing.
  */
 export async function recentStartsInFiles(
   source: KeySource,
@@ -58,11 +58,13 @@ export async function recentStartsInFiles(
 ): Promise<number[]> {
   const revisions = await source.revisions();
   const { current, compacted } = revisions;
-  const [oldest, to] = [Math.max(span.from, compacted + 1), Math.min(span.to ?? current, current)];
-  const isLost = span.from > 0 && Math.max(2, span.from) <= compacted;
-  const isFromLog =
-    hasLog(source) && oldest <= ((await source.database?.revisions())?.compacted ?? to);
-  if (isLost || isFromLog || lossesIn(revisions, oldest, to).length > 0) return [];
+  const to = Math.min(span.to ?? current, current);
+  const unread = hasLog(source)
+    ? ((await source.database?.revisions())?.compacted ?? to)
+    : compacted;
+  const oldest = Math.max(span.from, unread + 1);
+  const isLost = span.from > 0 && Math.max(2, span.from) <= unread;
+  if (isLost || lossesIn(revisions, oldest, to).length > 0) return [];
   const starts: number[] = [];
   for (let width = FIRST_WINDOW; to - GROWTH * width >= oldest; width *= GROWTH)
     starts.push(to - width + 1);

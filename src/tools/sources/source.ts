@@ -158,6 +158,11 @@ export interface ChangesRequest {
    */
   readonly acceptsLoss?: boolean | undefined;
   /**
+   * Whether the user has asked for the history that is left, and not for that of certain revisions.
+   * A key that has ended with its lease, and of which a log has no trace, then counts as compacted.
+   */
+  readonly isWhatIsLeft?: boolean | undefined;
+  /**
    * Says which keys of the range the caller looks at, so that files of stored changes without these
    * keys need not be fetched. Changes of other keys may be yielded all the same. The filter may be
    * called long before a change is yielded, so its answer for a key must not change.

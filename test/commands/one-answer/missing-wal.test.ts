@@ -471,6 +471,53 @@ describe('diff --wal-dir', () => {
   });
 });
 
+describe('history of a data directory, without a start', () => {
+  const revisionsOf = async (line: string) => {
+    const { stdout, stderr, exitCode } = await etcdkit(`history ${line} --summary`);
+    const revisions = [...stdout.matchAll(/^revision (\d+)/gm)].map(([, at]) => Number(at));
+    return { revisions, exitCode, said: stdout + stderr };
+  };
+  /** The WAL begins after the grant of a lease, and cannot tell what the end of that has deleted. */
+  const purged = (...writes: string[]) =>
+    writeMember(['put /quiet x', 'grant 7', 'put /lock x 7', ...writes], { logFrom: 14 });
+
+  it.each(['/db', '/d --prefix'])('has what only the WAL has of %s', async (keys) => {
+    const { path } = await writeMember(['put /db x', 'del /db', 'put /other x', 'compact 4']);
+    const found = await revisionsOf(`${keys} --from=${path}`);
+    expect(found).toMatchObject({ revisions: [2, 3], exitCode: 0 });
+  });
+
+  it.each([
+    ['/db', [5, 6]],
+    ['/d --prefix', [5, 6]],
+    ['/quiet', [2]],
+    ['/q --prefix', []],
+  ])('succeeds for %s, although the WAL is purged', async (keys, revisions) => {
+    const { path } = await purged('revoke 7', 'put /db x', 'put /db y', 'compact 6');
+    expect(await revisionsOf(`${keys} --from=${path}`)).toMatchObject({ revisions, exitCode: 0 });
+  });
+
+  it('keeps a value of the database, whatever the WAL leaves in doubt', async () => {
+    const { path } = await purged(
+      'was x /lock y',
+      'revoke 7',
+      'put /db x',
+      'put /db y',
+      'compact 6',
+    );
+    expect(await revisionsOf(`/quiet --from=${path}`)).toMatchObject({ revisions: [2] });
+  });
+
+  it.each([
+    ['may have ended with its lease', ['revoke 7']],
+    ['has a request of unknown outcome', ['delif 3 /lock', 'was x /quiet y']],
+  ])('does not say "no changes" of a key that %s', async (_, writes) => {
+    const { path } = await purged(...writes, 'put /db x', 'put /db y', 'compact 6');
+    const { exitCode, said } = await revisionsOf(`/lock --from=${path}`);
+    expect([exitCode, said]).toEqual([7, expect.stringMatching(/^no change is known.*wal grep/s)]);
+  });
+});
+
 describe('grep --history of a data directory', () => {
   const LEAK = [
     'put /old x',

@@ -45,8 +45,12 @@ it('a purged log adds a caveat only for a key that an older lease can have delet
   const old = ['grant 5', 'put /leased l 5', 'put /old o'];
   const later = ['put /new n', 'put /new m', 'revoke 5', 'put /z z', 'compact 7'];
   const { path, log } = await writeMember([...old, ...later], { logFrom: 14 });
-  const caveat = async (key: string) =>
-    (await runCommand(History, [key, '--from', path, '--wal-dir', dirname(log)])).stderr;
-  expect(await caveat('/leased')).toContain('deleted with a range or a lease');
-  for (const key of ['/old', '/new']) expect(await caveat(key)).not.toContain('a lease');
+  const caveat = async (...words: string[]) =>
+    (await runCommand(History, [...words, '--from', path, '--wal-dir', dirname(log)])).stderr;
+  expect(await caveat('/leased', '--start-rev=4')).toContain('deleted with a range or a lease');
+  expect(await caveat('/leased')).toContain('requests that may have changed these keys');
+  for (const key of ['/old', '/new']) {
+    expect(await caveat(key, '--start-rev=4')).not.toContain('a lease');
+    expect(await caveat(key)).toBe('');
+  }
 });

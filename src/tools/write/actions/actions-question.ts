@@ -5,6 +5,7 @@ import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { revealedChange } from '../../read/change-facts.js';
 import { type HistorySummary, historyQuestion } from '../../read/history-question.js';
 import type { Question } from '../../read/read.js';
+import { hasLog } from '../../sources/abilities.js';
 import { findRestores } from '../../sources/restores.js';
 import type { Chronology } from '../../sources/time/chronology.js';
 import { type Action, type ActionChange, firstRevisionOf, Writers } from './action.js';
@@ -117,7 +118,11 @@ async function completed(
   parts: readonly Action[],
   search: Omit<ActionSearch, 'revisions' | 'isWanted'>,
 ): Promise<Action[]> {
-  const changes = changesOf(parts);
+  // What only a log has is not searched for further parts, see `wholeActions`.
+  const stored = hasLog(search.source) ? await search.source.database?.revisions() : undefined;
+  const changes = changesOf(
+    parts.filter((part) => firstRevisionOf(part) > (stored?.compacted ?? 0)),
+  );
   const found = await wholeActions({
     ...search,
     revisions: changes.flatMap(({ first, last }) => [first, last]),
