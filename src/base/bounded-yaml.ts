@@ -41,6 +41,8 @@ const TOO_DEEP = `it is nested more than ${MAX_DEPTH} levels deep`;
 interface Options extends ParseOptions, DocumentOptions, SchemaOptions {
   /** Whether to ignore whatever follows the first document, as etcd does. */
   readonly firstOnly?: boolean;
+  /** A new lexer, in place of the library's. */
+  readonly lexer?: Lexer;
 }
 
 const aliasTargets = new WeakMap<Alias, Node>();
@@ -105,14 +107,19 @@ export function plainContent(document: Document, lines: LineCounter): PlainValue
 }
 
 /** Yields the parser's tokens up to the first error, and stops before the stack can overflow. */
-function* tokensOf(text: string, { lineCounter: lines, firstOnly }: Options): Generator<CST.Token> {
+function* tokensOf(text: string, options: Options): Generator<CST.Token> {
+  const { lineCounter: lines, firstOnly, lexer = new Lexer() } = options;
   const parser = new Parser(lines?.addNewLine);
   lines?.addNewLine(0);
-  for (const lexeme of new Lexer().lex(text)) {
+  for (const lexeme of lexer.lex(text)) {
+    let hasEnded = false;
     for (const token of parser.next(lexeme)) {
       yield token;
-      if (token.type === 'error' || (firstOnly && token.type === 'document')) return;
+      if (token.type === 'error') return;
+      // A stray bracket also ends a document, and its error comes next.
+      hasEnded ||= token.type === 'document';
     }
+    if (firstOnly && hasEnded) return;
     // Besides the open lists and maps, the stack has the document and the current scalar.
     if (parser.stack.length > MAX_DEPTH + 2) {
       const { offset } = parser;

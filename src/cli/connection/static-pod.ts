@@ -7,8 +7,10 @@
 
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import type { PlainValue } from '../../base/plain-value.js';
 import { isDirectory, isFile } from '../../base/platform/files/path-kinds.js';
 import type { DecryptionKeys } from '../../tools/decoding/encrypted-value.js';
+import type { ConfigText } from '../../tools/pods/config-text.js';
 import {
   KUBEADM_MANIFESTS,
   manifestsIn,
@@ -17,7 +19,7 @@ import {
 } from '../../tools/pods/node-layout.js';
 import { connectionOf, type PodConnection, settingsOf } from '../../tools/pods/static-pod.js';
 import { EMPTY_HINT } from '../args/empty-values.js';
-import { readConfigFile } from '../decoding/config-file.js';
+import { openConfigFile } from '../decoding/config-file.js';
 import { readEncryptionConfig } from '../decoding/encryption-file.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -92,8 +94,12 @@ async function connectionAt(path: string): Promise<PodConnection> {
   throw failure;
 }
 
-function read(...request: Parameters<typeof readConfigFile>): ReturnType<typeof readConfigFile> {
-  return readConfigFile(...request).catch((error: unknown) => {
+async function read(path: string): Promise<PlainValue> {
+  return (await open(path)).content;
+}
+
+function open(path: string): Promise<ConfigText> {
+  return openConfigFile(path).catch((error: unknown) => {
     if (!(error instanceof CommandFailure) || error.cause === undefined) throw error;
     const hint =
       'static pods are on the nodes of a control plane, and only root may read them; on k3s and RKE2, use --static-pod /var/lib/rancher/k3s or /var/lib/rancher/rke2';
@@ -102,7 +108,7 @@ function read(...request: Parameters<typeof readConfigFile>): ReturnType<typeof 
 }
 
 /** The files of this machine. */
-export const THIS_NODE: NodeFiles = { isFile, isDirectory, read };
+export const THIS_NODE: NodeFiles = { isFile, isDirectory, read, open };
 
 /** See {@link manifestsIn}. */
 export function manifestsAt(path: string = KUBEADM_MANIFESTS): string[] {

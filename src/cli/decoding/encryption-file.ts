@@ -27,9 +27,9 @@ export async function readAtRestConfigFile(
   // The error about a missing file would repeat the keys.
   if (/\bsecret"?\s*:/.test(path))
     throw badArguments('--encryption-provider-config takes the path of a file, not its content');
-  const parse = await openConfigFile(path);
+  const file = await openConfigFile(path);
   try {
-    return { path, keys: parseEncryptionConfig(parse()), refusal: refusalOf(parse('typed')) };
+    return { path, keys: parseEncryptionConfig(file.content), refusal: refusalOf(file) };
   } catch (error) {
     if (!(error instanceof EncryptionConfigError)) throw error;
     const message = `${path} is not a valid EncryptionConfiguration: ${error.message}`;

@@ -1,5 +1,6 @@
 import { decodeText } from '../../base/decode-text.js';
 import { type Flags, standsAlone } from '../../base/flags/declaration.js';
+import { parseYamlDocument, withNewlines, type YamlValue } from '../../base/go-yaml/document.js';
 import { isOfSeries, minorOf, parseRelease } from '../../base/release.js';
 import { suggestionsFor } from '../../base/suggestions.js';
 import { fileKeys, findSettings } from './config-file-keys.js';
@@ -8,7 +9,6 @@ import { errorOfFile, errorOfFlags, type StartError, type UnknownFlags } from '.
 import { hasFileKey, refusalsOfRelease } from './release-differences.js';
 import { hasRetiredFlag, RETIRED_FLAGS, successorOf } from './retired-flags.js';
 import { IGNORED } from './service-flags.js';
-import { parseYamlDocument, type YamlValue } from './yaml-document.js';
 
 const FLAGS: Flags = { ...SERVER_FLAGS, ...RETIRED_FLAGS };
 
@@ -53,7 +53,7 @@ function hasFlag(name: string, release: string): boolean {
  * @throws Error if the file is not YAML, or a section is no map
  */
 function settingsInFile(bytes: Uint8Array) {
-  const { root } = parseYamlDocument(decodeText(bytes).replace(/\r\n?/g, '\n'));
+  const { root } = parseYamlDocument(withNewlines(decodeText(bytes)));
   if (root?.kind !== 'map') return [];
   const { found, unknown } = findSettings(fileKeys(FLAGS), root);
   return [

@@ -1,4 +1,4 @@
-import type { YamlValue } from './yaml-document.js';
+import type { YamlValue } from '../../base/go-yaml/document.js';
 
 /** Thrown if a setting in the configuration file has an invalid value. */
 export class ConfigFileError extends Error {

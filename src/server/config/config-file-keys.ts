@@ -1,8 +1,8 @@
 import type { Flag, Flags } from '../../base/flags/declaration.js';
+import type { YamlDocument, YamlMap, YamlValue } from '../../base/go-yaml/document.js';
 import { decodeError, isNull, jsonType } from './config-file-error.js';
 import type { DeferredLog } from './deferred-log.js';
 import { EMPTY_REFUSAL, refusesEmpty } from './settings.js';
-import type { YamlDocument, YamlMap, YamlValue } from './yaml-document.js';
 
 /** A flag that the configuration file can set. */
 export interface FileKey {

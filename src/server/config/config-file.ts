@@ -4,6 +4,13 @@ import type { Flag } from '../../base/flags/declaration.js';
 import { NANOS_PER_MILLI, parseFlagValue } from '../../base/flags/flag-values.js';
 import { maskedValue, secretText } from '../../base/flags/secret-flags.js';
 import { parseGoDuration } from '../../base/go-format.js';
+import {
+  parseYamlDocument,
+  withNewlines,
+  type YamlDocument,
+  type YamlValue,
+} from '../../base/go-yaml/document.js';
+import { goRefusalOf } from '../../base/go-yaml/refusal.js';
 import { decodeError, isNull, jsonType } from './config-file-error.js';
 import { type FileKey, fileKeys, findSettings, warnIgnored } from './config-file-keys.js';
 import type { DeferredLog } from './deferred-log.js';
@@ -11,7 +18,6 @@ import { refuseMisplacedLists } from './ignored-revocation.js';
 import { tolerateRetired } from './retired-flags.js';
 import type { Settings } from './settings.js';
 import { INT64, MAX_UINT32, ORIGINS, UINT32, UINT64, UNIQUE_LIST, URLS } from './value-types.js';
-import { parseYamlDocument, type YamlDocument, type YamlValue } from './yaml-document.js';
 
 /** Characters that YAML does not allow. */
 const NOT_PRINTABLE =
@@ -27,7 +33,7 @@ export class ConfigFileFatal extends Error {}
 
 /**
  * How a release of etcd reads the file. Unlike this server, none accepts a number or a boolean for a
- * string, or an invalid value for a flag that was retired later.
+ * string, an invalid value for a flag that was retired later, or a tab on an empty line.
  */
 export interface EtcdDialect {
   /** Whether the release reads the key of a flag. It ignores the others, whatever their values. */
@@ -48,7 +54,7 @@ export function applyConfigFile(
   logs: DeferredLog[],
   dialect?: EtcdDialect,
 ): void {
-  const document = readDocument(file);
+  const document = readDocument(file, dialect !== undefined);
   const { root } = document;
   if (root === undefined || isNull(root)) {
     logs.push({
@@ -86,9 +92,13 @@ export function applyConfigFile(
   }
 }
 
-function readDocument(file: string | Uint8Array): YamlDocument {
+function readDocument(file: string | Uint8Array, isForEtcd: boolean): YamlDocument {
   try {
-    return parseYamlDocument(decodeYaml(file));
+    const text = decodeYaml(file);
+    const document = parseYamlDocument(text);
+    const refusal = isForEtcd ? goRefusalOf(text) : undefined;
+    if (refusal !== undefined) throw refusal;
+    return document;
   } catch (error) {
     const reason = errorMessage(error);
     throw new Error(`error converting YAML to JSON: yaml: ${reason}`);
@@ -214,7 +224,7 @@ function mismatch(key: FileKey, value: YamlValue, type: string, hint: string): E
  */
 function decodeYaml(file: string | Uint8Array): string {
   const decoded = typeof file === 'string' ? file : decodeText(file);
-  const text = decoded.replace(/^\ufeff/, '').replace(/\r\n|[\r\x85\u2028\u2029]/g, '\n');
+  const text = withNewlines(decoded.replace(/^\ufeff/, ''));
   const position = text.search(NOT_PRINTABLE);
   if (position >= 0) {
     throw new Error(`line ${lineAt(text, position)}: control characters are not allowed`);

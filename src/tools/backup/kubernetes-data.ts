@@ -2,7 +2,7 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import { keyOf, valueBytesOf } from '../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../storage/backend/backend.js';
 import { type DatabaseBucket, findBucket } from '../../storage/offline/database.js';
-import { encryptionOf } from '../decoding/encrypted-value.js';
+import { encryptionOf, possibleKeyNames } from '../decoding/encrypted-value.js';
 import { directoryOf, possiblePrefixes } from '../decoding/object-key.js';
 import { openDatabase, withDatabase } from '../files/database/database.js';
 import { isEncrypted, type StoredValue } from '../nodes/at-rest-keys.js';
@@ -114,6 +114,13 @@ interface ObjectRow {
   readonly revision: string;
 }
 
+/** Of a name whose end is not known, this takes the longest, so that no two keys share a sample. */
+function atRestKeyOf(value: Buffer): string {
+  const encryption = encryptionOf(value);
+  if (encryption === undefined) return '';
+  return `${encryption.provider}:${encryption.version}:${possibleKeyNames(value).at(-1)}:`;
+}
+
 /** Returns the last row of each key whose value is an object or bootstrap data, oldest first. */
 async function currentObjects(bucket: DatabaseBucket): Promise<ReadonlyMap<string, ObjectRow>> {
   const current = new Map<string, ObjectRow>();
@@ -124,8 +131,7 @@ async function currentObjects(bucket: DatabaseBucket): Promise<ReadonlyMap<strin
       const key = keyOf(row).toString('latin1');
       current.delete(key);
       if (!hasObject) continue;
-      const encryption = encryptionOf(valueBytesOf(row));
-      const atRestKey = encryption === undefined ? '' : `${encryption.provider}:${encryption.key}:`;
+      const atRestKey = atRestKeyOf(valueBytesOf(row));
       current.set(key, { atRestKey, revision: revision.toString('latin1') });
     }
   }

@@ -117,10 +117,11 @@ export class ProviderKeys implements DecryptionKeys {
       const result = plain === undefined ? undefined : read(plain, encrypt);
       if (result !== undefined) return result;
     }
+    const [tried] = keys;
     const reason =
-      keys.length === 0
+      tried === undefined
         ? `the configuration lacks ${keyText(encryption)}`
-        : `${keyText(encryption)} of the configuration is wrong, or the value is damaged`;
+        : `${keyText({ ...encryption, key: tried.name })} of the configuration is wrong, or the value is damaged`;
     this.firstFailure ??= `${shownKey(key)} was not decrypted: ${reason}`;
     return reason;
   }

@@ -1,7 +1,7 @@
 import { isPlainList, isPlainObject, type PlainValue } from '../../base/plain-value.js';
 import { Secret } from '../../base/secret.js';
 import { PROVIDERS, type ProviderKey, ProviderKeys } from './decryption-keys.js';
-import type { DecryptionKeys } from './encrypted-value.js';
+import type { DecryptionKeys, Encryption } from './encrypted-value.js';
 import { listAt, textAt, valueAt } from './object-fields.js';
 import type { Resource } from './resources.js';
 
@@ -16,10 +16,12 @@ export class EncryptionConfigError extends Error {
   override readonly name = 'EncryptionConfigError';
 }
 
+type KmsPlugin = Pick<Encryption, 'version' | 'key'>;
+
 /** The providers with which an API server reads one resource. */
 export interface Providers {
   readonly keys: DecryptionKeys;
-  readonly kmsPlugins: readonly string[];
+  readonly kmsPlugins: readonly KmsPlugin[];
   /** Whether values that are not encrypted can be read. */
   readonly hasIdentity: boolean;
 }
@@ -30,7 +32,7 @@ type GroupResource = Pick<Resource, 'plural' | 'group'>;
 interface Rule {
   readonly resources: readonly GroupResource[];
   readonly keys: readonly ProviderKey[];
-  readonly kmsPlugins: readonly string[];
+  readonly kmsPlugins: readonly KmsPlugin[];
   readonly hasIdentity: boolean;
 }
 
@@ -97,7 +99,12 @@ function ruleOf(rule: PlainValue, path: string): Rule {
       return { plural, group: group.join('.') };
     }),
     keys: providers.flatMap(([provider, where]) => keysOf(provider, where)),
-    kmsPlugins: providers.flatMap(([provider]) => textAt(provider, 'kms', 'name') ?? []),
+    kmsPlugins: providers.flatMap(([provider]) => {
+      const key = textAt(provider, 'kms', 'name');
+      return key === undefined
+        ? []
+        : { version: textAt(provider, 'kms', 'apiVersion') || 'v1', key };
+    }),
     hasIdentity: providers.some(([provider]) => isPlainObject(valueAt(provider, 'identity'))),
   };
 }

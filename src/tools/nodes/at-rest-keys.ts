@@ -1,5 +1,4 @@
 import { errorMessage, isError } from '../../base/errors.js';
-import type { PlainValue } from '../../base/plain-value.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
 import { decodeValue } from '../decoding/decode-value.js';
 import { encryptionOf, keyText } from '../decoding/encrypted-value.js';
@@ -16,8 +15,9 @@ import {
   possiblePrefixes,
 } from '../decoding/object-key.js';
 import { resourcesAt } from '../decoding/resources.js';
+import type { ConfigText } from '../pods/config-text.js';
 import type { NodeFiles, StorageSettings } from '../pods/node-layout.js';
-import { type Refusal, refusalOf, syntaxRefusal } from './encryption-refusal.js';
+import { type Refusal, refusalOf } from './encryption-refusal.js';
 
 /*
  * An API server can encrypt values *at rest*, with the keys of its EncryptionConfiguration. A
@@ -68,17 +68,18 @@ export async function readAtRestConfig(
     return { path: source, prefix, keys: 'it has no --encryption-provider-config' };
   // A file that was only found by its text may be something else, such as a script that writes one.
   const isNamed = source !== path;
-  let content: PlainValue;
+  let file: ConfigText;
   try {
-    content = await node.read(path, 'typed');
+    file = await node.open(path);
   } catch (error) {
     const keys = errorMessage(error);
     const isMalformed = isNamed && node.isFile(path) && isError(error) && error.cause === undefined;
     const reason = keys.replace(`${path}: `, '');
-    return { path, prefix, keys, refusal: isMalformed ? syntaxRefusal(reason, server) : undefined };
+    return { path, prefix, keys, refusal: isMalformed ? { reason, isCertain: true } : undefined };
   }
+  const { typed: content } = file;
   const isConfig = isNamed || textAt(content, 'kind')?.startsWith('EncryptionConfig');
-  const refusal = isConfig ? refusalOf(content, server) : undefined;
+  const refusal = isConfig ? refusalOf(file, server) : undefined;
   try {
     return { path, prefix, refusal, keys: parseEncryptionConfig(content) };
   } catch (error) {
@@ -188,8 +189,12 @@ function reasonWith(providers: Providers, { key, value }: StoredValue): string |
   if (encryption === undefined) return providers.hasIdentity ? undefined : 'it is not encrypted';
   if (encryption.provider !== 'kms')
     return decodeValue(key, value, { decryption: providers.keys })?.notDecrypted;
-  if (providers.kmsPlugins.includes(encryption.key)) return undefined;
-  return `the configuration lacks ${keyText(encryption)}`;
+  const namesakes = providers.kmsPlugins.filter((plugin) => plugin.key === encryption.key);
+  if (namesakes.some(({ version }) => version === encryption.version)) return undefined;
+  const lack = `the configuration lacks ${keyText(encryption)}`;
+  return namesakes.length === 0
+    ? lack
+    : `${lack}; its provider of that name has another apiVersion`;
 }
 
 /** Says what could not be judged, such as encrypted values that need something that was not at hand. */

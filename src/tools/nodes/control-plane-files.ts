@@ -76,6 +76,7 @@ export async function addControlPlane(
     pods: pods.length,
     warnings: [
       ...search.warnings,
+      ...node.refusals,
       ...node.secondEtcds.flatMap(({ note, hasLastingData }) => (hasLastingData ? note : [])),
     ],
   };

@@ -2,6 +2,7 @@ import { parseGoDuration } from '../../base/go-format.js';
 import { isPlainList, isPlainObject, type PlainValue } from '../../base/plain-value.js';
 import { PROVIDERS } from '../decoding/decryption-keys.js';
 import { listAt, objectAt, textAt, valueAt } from '../decoding/object-fields.js';
+import type { ConfigText } from '../pods/config-text.js';
 import type { ApiServer } from '../pods/node-layout.js';
 
 /*
@@ -11,7 +12,7 @@ import type { ApiServer } from '../pods/node-layout.js';
  * the file: a key may have slipped into any place of it.
  */
 
-/** The minor releases of Kubernetes that began to refuse unknown fields, and KMS v1. */
+/** The minor releases of Kubernetes that began to refuse unknown and repeated fields, and KMS v1. */
 const STRICT_SINCE = 31;
 const KMS_V1_GATED_SINCE = 29;
 const TYPES = ['apiserver.config.k8s.io/v1 EncryptionConfiguration', 'v1 EncryptionConfig'];
@@ -52,10 +53,9 @@ export interface Refusal {
 /** What the walk through a file yields: a reason that always holds, or a refusal. */
 type Finding = string | Refusal;
 
-/** @param config the file, with the types that YAML gives to its scalars */
-export function refusalOf(config: PlainValue, server: ApiServer = {}): Refusal | undefined {
+export function refusalOf(file: ConfigText, server: ApiServer = {}): Refusal | undefined {
   let doubtful: Refusal | undefined;
-  for (const finding of findings(config, server)) {
+  for (const finding of findings(file, server)) {
     const refusal = typeof finding === 'string' ? { reason: finding, isCertain: true } : finding;
     if (refusal.isCertain) return refusal;
     doubtful ??= refusal;
@@ -63,13 +63,11 @@ export function refusalOf(config: PlainValue, server: ApiServer = {}): Refusal |
   return doubtful;
 }
 
-/** Returns the refusal of a file that cannot be parsed. Its fault may be a repeated field. */
-export function syntaxRefusal(reason: string, server: ApiServer = {}): Refusal {
-  return { reason, isCertain: (server.minor ?? 0) >= STRICT_SINCE };
-}
-
 /** Each step relies on the earlier ones, because the first certain finding ends the walk. */
-function* findings(config: PlainValue, server: ApiServer): Generator<Finding> {
+function* findings(file: ConfigText, server: ApiServer): Generator<Finding> {
+  const { objectRefusal, repetition, typed: config } = file;
+  if (objectRefusal !== undefined) yield objectRefusal;
+  if (repetition !== undefined) yield* ifStrict(repetition, server);
   if (!TYPES.includes(`${textAt(config, 'apiVersion')} ${textAt(config, 'kind')}`))
     yield 'it needs the apiVersion apiserver.config.k8s.io/v1 and the kind EncryptionConfiguration';
   yield* shapeFindings(config, CONFIGURATION, '', server);
@@ -113,15 +111,20 @@ function* shapeFindings(
       const inner = fields.get(name);
       if (inner !== undefined) {
         yield* shapeFindings(field, inner, path ? `${path}.${name}` : name, server);
-      } else if ((server.minor ?? STRICT_SINCE) >= STRICT_SINCE) {
+      } else {
         const known = fields.size > 0 ? ` other than ${[...fields.keys()].join(', ')}` : '';
-        yield {
-          reason: `${path || 'it'} has a field${known}, which Kubernetes refuses since 1.${STRICT_SINCE}`,
-          isCertain: server.minor !== undefined,
-        };
+        yield* ifStrict(`${path || 'it'} has a field${known}`, server);
       }
     }
   }
+}
+
+function* ifStrict(slip: string, { minor }: ApiServer): Generator<Finding> {
+  if ((minor ?? STRICT_SINCE) < STRICT_SINCE) return;
+  yield {
+    reason: `${slip}, which Kubernetes refuses since 1.${STRICT_SINCE}`,
+    isCertain: minor !== undefined,
+  };
 }
 
 type Item = readonly [value: PlainValue, path: string];

@@ -2,7 +2,7 @@ import { createDecipheriv, hash, pbkdf2Sync } from 'node:crypto';
 import { posix } from 'node:path';
 import type { FileTree } from '../../base/platform/files/file-tree.js';
 import type { StoredValue } from './at-rest-keys.js';
-import type { NodeNeeds } from './needs/node-needs.js';
+import { type NodeNeeds, programNamed } from './needs/node-needs.js';
 
 /*
  * k3s and RKE2 keep their certificates and keys in etcd, as *bootstrap data* that is encrypted with
@@ -14,17 +14,22 @@ import type { NodeNeeds } from './needs/node-needs.js';
 export const BOOTSTRAP_KEY = /^\/bootstrap\/[0-9a-f]{12}$/;
 /** A token is a password, or `K10CA_HASH::USER:PASSWORD`. */
 const BEFORE_PASSWORD = /^K10(.*?::)?[^:]*:/;
+const UNEXPANDED = /^\$(\w+|\{\w+\})$/;
 const KEY_ROUNDS = 4096;
 const KEY_BYTES = 32;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 
-/** Says which tokens of a server do not open the bootstrap data among some values. */
+/**
+ * Says whether the token of a server fails to open the bootstrap data among some values. The server
+ * takes `token-file`, else `token`, else the token that it has stored.
+ */
 export function tokenFaults(
   tree: FileTree,
-  { layout, configuredTokens }: NodeNeeds,
+  node: NodeNeeds,
   values: readonly StoredValue[],
 ): string[] {
+  const { layout } = node;
   const sealed = values.filter(({ key }) => BOOTSTRAP_KEY.test(key.toString()));
   if (layout.kind !== 'rancher' || sealed.length === 0) return [];
   const fits = (token: string): boolean =>
@@ -35,16 +40,21 @@ export function tokenFaults(
   const fault = (place: string): string =>
     `the token in ${place} does not decrypt the bootstrap data of ${layout.product}; it may be from before a rotation`;
 
-  const path = posix.join(layout.server, 'token');
-  // A file that is missing or empty is reported like any other.
-  const stored = tree.find(path)?.content.toString().trim();
-  // A configured token takes precedence over that file. Of several, any may be the one in force.
-  const isMisconfigured =
-    configuredTokens.length > 0 && !configuredTokens.some((token) => fits(token.reveal()));
-  return [
-    ...(stored && !fits(stored) ? [fault(path)] : []),
-    ...(isMisconfigured ? [fault(`the settings of ${layout.product}`)] : []),
+  const settings = programNamed(node, layout.product)?.values ?? new Map<string, string>();
+  const variable = `${layout.product.toUpperCase()}_TOKEN`;
+  const textIn = (path: string) => tree.find(path)?.content.toString().trim();
+  const [file, stored] = [settings.get('token-file'), posix.join(layout.server, 'token')];
+  const written = file ? textIn(file) : settings.get('token');
+  const inForce = file ? written : (written ?? settings.get(variable));
+  const places: [place: string, token: string | undefined][] = [
+    [file || `the settings of ${layout.product}`, inForce],
+    // The reset of a restore is run by hand, without the variables of the unit.
+    [stored, written ? undefined : textIn(stored)],
   ];
+  // A file that is missing or empty is reported like any other. An unexpanded variable is no token.
+  return places.flatMap(([place, token]) =>
+    token && !UNEXPANDED.test(token) && !fits(token) ? fault(place) : [],
+  );
 }
 
 /** The value is a salt, a colon, and in base64 the nonce, text and tag of AES-GCM. */

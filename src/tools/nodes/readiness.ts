@@ -52,6 +52,7 @@ export function readinessOf(
   return {
     failures: [
       ...node.faults,
+      ...node.refusals,
       ...sentences(fatal, 'needs', ''),
       ...emptiedFiles(tree, node).map((path) => `${path} is empty`),
     ],

@@ -1,8 +1,7 @@
 import { basename, dirname } from 'node:path';
-import type { PlainValue } from '../../base/plain-value.js';
 import type { FileTree, TreeEntry } from '../../base/platform/files/file-tree.js';
 import { ToolError } from '../../base/tool-error.js';
-import { parseConfig, type Scalars } from './config-text.js';
+import { ConfigText } from './config-text.js';
 import type { NodeFiles } from './node-layout.js';
 
 /* Finds the way in a copy of a node's files, such as the one that a backup includes. */
@@ -13,26 +12,26 @@ const POD = /^kind: *["']?Pod\b|"kind": *"Pod"/m;
 const ENCRYPTION_CONFIG = /\bkind"?: *["']?EncryptionConfig/;
 
 /** A backup asks for the same files in each round of its search, and parsing them takes longest. */
-const parsed = new WeakMap<TreeEntry, PlainValue>();
+const parsed = new WeakMap<TreeEntry, ConfigText>();
 
-/** Its `read` throws ToolError. */
+/** Its `open` and `read` throw ToolError. */
 export function copiedNode(tree: FileTree): NodeFiles {
   return {
     isFile: (path) => tree.find(path)?.kind === 'file',
     isDirectory: (path) => tree.find(path)?.kind === 'directory',
-    read: async (path, scalars) => configIn(tree, path, scalars),
+    open: async (path) => configIn(tree, path),
+    read: async (path) => configIn(tree, path).content,
   };
 }
 
 /**
- * Returns the content of a YAML file.
+ * Reads a YAML file.
  * @throws ToolError
  */
-export function configIn(tree: FileTree, path: string, scalars: Scalars = 'text'): PlainValue {
+export function configIn(tree: FileTree, path: string): ConfigText {
   const entry = tree.find(path);
   if (entry?.kind !== 'file') throw new ToolError('failed', `${path} is not included`);
-  if (scalars === 'typed') return parseConfig(path, entry.content, scalars);
-  const config = parsed.get(entry) ?? parseConfig(path, entry.content);
+  const config = parsed.get(entry) ?? new ConfigText(path, entry.content);
   parsed.set(entry, config);
   return config;
 }

@@ -1,7 +1,7 @@
 import { basename, dirname, join, posix } from 'node:path';
 import type { PlainValue } from '../../base/plain-value.js';
 import { DEFAULT_REGISTRY_PREFIX } from '../decoding/object-key.js';
-import type { Scalars } from './config-text.js';
+import type { ConfigText } from './config-text.js';
 import { type ProgramSettings, settingsOf } from './static-pod.js';
 
 /*
@@ -34,7 +34,9 @@ export interface NodeFiles {
   isFile(path: string): boolean;
   isDirectory(path: string): boolean;
   /** Reads a YAML file. Its error has a `cause` if the system refuses. */
-  readonly read: (path: string, scalars?: Scalars) => Promise<PlainValue>;
+  readonly open: (path: string) => Promise<ConfigText>;
+  /** Returns the content of such a file. */
+  readonly read: (path: string) => Promise<PlainValue>;
 }
 
 /**
@@ -42,7 +44,7 @@ export interface NodeFiles {
  * directory without any, this returns the path of the missing `etcd.yaml`, so that the error names
  * a file.
  */
-export function manifestsIn(node: Omit<NodeFiles, 'read'>, path: string): string[] {
+export function manifestsIn(node: Omit<NodeFiles, 'read' | 'open'>, path: string): string[] {
   if (path !== KUBEADM_MANIFESTS && !node.isDirectory(path)) return [path];
   const files = MANIFESTS.map((name) => join(path, name));
   const present = files.filter((file) => node.isFile(file));

@@ -98,4 +98,24 @@ describe.skipIf(IS_WINDOWS)('a drill of Kubernetes', () => {
     node.setKeys('key0');
     expect((await verify(`--drill --encryption-provider-config=${node.config}`)).exitCode).toBe(1);
   });
+
+  it('fails for a value of KMS v1 among those of v2, until a provider of v1 reads it', async () => {
+    const { node, client, backUpNode, verify } = await controlPlane();
+    for (const [at, version] of ['v2', 'v1', 'v2'].entries())
+      await client.put(`/registry/secrets/shop/s${at}`, `k8s:enc:kms:${version}:vault:\0`);
+    node.addFlags('--feature-gates=KMSv1=true');
+    const drill = async (...versions: string[]) => {
+      const providers = versions.map((apiVersion) =>
+        JSON.stringify({ kms: { apiVersion, name: 'vault', endpoint: 'unix:///run/kms/plugin' } }),
+      );
+      put(node.config, encryptionConfig('key1').replace('{"aescbc"', `${providers.join()},$&`));
+      await backUpNode();
+      return verify('--drill');
+    };
+    expect(await drill('v2')).toMatchObject({
+      exitCode: 1,
+      stdout: expect.stringContaining('shop/s1: the configuration lacks the KMS v1 plugin vault'),
+    });
+    expect((await drill('v2', 'v1')).exitCode).toBe(0);
+  });
 });

@@ -60,7 +60,7 @@ describe.skipIf(IS_WINDOWS)('included files', () => {
     const server = `${root}/var/lib/rancher/${product}/server`;
     put(`${server}/db/etcd/config`, 'listen-client-urls: http://127.0.0.1:1\ndata-dir: /x');
     const paths = [
-      put(`${root}/etc/rancher/${product}/config.yaml`),
+      put(`${root}/etc/rancher/${product}/config.yaml`, 'cluster-init: true'),
       put(`${server}/cred/encryption-config.json`, encryptionConfig('k')),
       put(`${server}/token`),
     ];

@@ -137,7 +137,10 @@ export class Node {
   setPod(name: string, flags: string[], path: string, mountPath = path, type?: string): void {
     const containers = [{ name, command: [name, ...flags], volumeMounts: [{ name, mountPath }] }];
     const spec = { containers, volumes: [{ name, hostPath: { path, type } }] };
-    put(join(this.manifests, `${name}.yaml`), JSON.stringify({ kind: 'Pod', spec }));
+    put(
+      join(this.manifests, `${name}.yaml`),
+      JSON.stringify({ apiVersion: 'v1', kind: 'Pod', spec }),
+    );
   }
 }
 

@@ -1,7 +1,7 @@
 import { createCipheriv, hash, pbkdf2Sync, randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { IS_WINDOWS } from '../../../src/base/platform/system.js';
-import { controlPlane, put } from './node.js';
+import { controlPlane, encryptionConfig, put } from './node.js';
 
 describe.skipIf(IS_WINDOWS)('the token of k3s', () => {
   async function server() {
@@ -69,5 +69,53 @@ describe.skipIf(IS_WINDOWS)('the token of k3s', () => {
       exitCode,
       exitCode === 1,
     ]);
+  });
+
+  /** The places of a token, in rising precedence. Each returns a file and its text. */
+  const PLACES: Record<string, (token: string, file: string) => [string, string]> = {
+    variable: (token) => ['systemd/system/k3s.service.env', `K3S_TOKEN=${token}`],
+    'config.yaml': (token) => ['rancher/k3s/config.yaml', `token: ${token}`],
+    'drop-in': (token) => ['rancher/k3s/config.yaml.d/10.yaml', `token: ${token}`],
+    'later drop-in': (token) => ['rancher/k3s/config.yaml.d/9.yaml', `token: ${token}`],
+    flag: (token) => [
+      'systemd/system/k3s.service.d/token.conf',
+      `[Service]\nExecStart=\nExecStart=/bin/k3s server -t ${token}`,
+    ],
+    'token-file': (_, file) => ['rancher/k3s/config.yaml.d/1.yaml', `token-file: ${file}`],
+  };
+
+  it('is the one that k3s takes, if there are several', async () => {
+    const { root, drill } = await server();
+    const etc = `${root}/k3s/etc`;
+    put(
+      `${etc}/systemd/system/k3s.service`,
+      `[Service]\nEnvironmentFile=-${etc}/systemd/system/k3s.service.env\nExecStart=/bin/k3s server`,
+    );
+    // Each place overrides a token that would give the opposite result.
+    for (const [at, [name, fileOf]] of Object.entries(PLACES).entries()) {
+      const token = at % 2 === 0 ? 'stale' : 'first:word';
+      const [path, text] = fileOf(token, put(`${etc}/token-${at}`, `${token}\n`));
+      put(`${etc}/${path}`, text);
+      expect((await drill()).exitCode, name).toBe(token === 'stale' ? 1 : 0);
+    }
+  });
+
+  it('may be stale in the file of the server, if config.yaml has the right one', async () => {
+    const { root, token, drill } = await server();
+    put(token, 'stale');
+    put(`${root}/k3s/etc/rancher/k3s/config.yaml`, 'token: first:word');
+    expect((await drill()).exitCode).toBe(0);
+  });
+
+  it('does not let unused at-rest keys stand in for those that k3s passes on', async () => {
+    const { root, token, secret, drill } = await server();
+    await secret('db', 'key1');
+    put(token.replace(/token$/, 'cred/encryption-config.json'), encryptionConfig('key1'));
+    const own = put(`${root}/k3s/etc/keys.json`, encryptionConfig('key2'));
+    const flag = `kube-apiserver-arg: encryption-provider-config=${own}`;
+    put(`${root}/k3s/etc/rancher/k3s/config.yaml`, flag);
+    expect((await drill()).exitCode).toBe(1);
+    put(own, encryptionConfig('key2', 'key1'));
+    expect((await drill()).exitCode).toBe(0);
   });
 });

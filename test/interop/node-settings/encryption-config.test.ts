@@ -68,7 +68,12 @@ describe.skipIf(!hasKubernetes)(
   'an EncryptionConfiguration is refused exactly if the API server does',
   () => {
     it('after the usual slips', async () => {
-      expect(await expectAgreement(() => KNOWN_EDITS)).toEqual([false, true, true, true, true]);
+      const isRefused = await expectAgreement(() => KNOWN_EDITS);
+      expect(KNOWN_EDITS.flatMap(({ title }, at) => (isRefused[at] ? [] : title))).toEqual([
+        'none',
+        'JSON with such a line',
+        'a merged field',
+      ]);
     });
 
     const parts = IS_EXHAUSTIVE ? [...Array(PARTS).keys()] : [SEED % PARTS];

@@ -43,6 +43,9 @@ const edit = (title: string, tree: Tree | undefined, ...flags: string[]): Edit =
   flags,
 });
 
+const merged = (fields: string): string =>
+  `${textOf(TYPE)}resources:\n- &first ${JSON.stringify(configOf([AES]).resources[0])}\n- {<<: *first, ${fields}}\n`;
+
 /** Slips that the drill has once passed, and the file that they were made in. */
 export const KNOWN_EDITS: readonly Edit[] = [
   edit('none', configOf([AES, { identity: {} }])),
@@ -50,6 +53,11 @@ export const KNOWN_EDITS: readonly Edit[] = [
   edit('two providers in one item', configOf([{ ...AES, identity: {} }])),
   edit('secrets beside *.*', configOf([AES], ['secrets', '*.*'])),
   edit('an unknown field', { ...configOf([AES]), comment: 'rotated' }),
+  { title: 'a line with only a tab', text: `${textOf(configOf([AES]))}\t\n` },
+  { title: 'JSON with such a line', text: `${JSON.stringify(configOf([AES]))}\n\t\n` },
+  { title: 'JSON with a comment', text: `${JSON.stringify(configOf([AES]))}\n# rotated\n` },
+  { title: 'a merged field that is set again', text: merged('resources: [pods]') },
+  { title: 'a merged field', text: merged('') },
 ];
 
 /** @param socket a path for the socket of a KMS plugin, which nothing serves */

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { SETTING_KNOWLEDGE } from '../../../src/server/config/check-settings.js';
 import { parseServerConfig } from '../../../src/server/config/parse-server-config.js';
 import { config, messages, parse, parseFile, verifyError } from './support.js';
 
@@ -16,6 +17,20 @@ describe('configuration file', () => {
         'loaded server configuration, other configuration command line flags and environment variables will be ignored if provided',
       fields: { path: 'f' },
     });
+  });
+
+  it('is refused with a stray bracket, and not read up to it', () => {
+    expect(() => config(parseFile('name: a\n]\ndata-dir: /b\n'))).toThrow('line 2');
+    expect(config(parseFile('name: a\n---\n]\n')).name).toBe('a');
+  });
+
+  it('may have a tab on an empty line, unless it is judged for a release of etcd', () => {
+    const text = 'name: a\n\t\n';
+    expect(config(parseFile(text)).name).toBe('a');
+    const refusalBy = (release: string) =>
+      SETTING_KNOWLEDGE.refusalOfFile(Buffer.from(text), release);
+    expect(refusalBy('etcdkit')).toBeUndefined();
+    expect(JSON.stringify(refusalBy('3.6'))).toContain('line 2: a tab is not allowed');
   });
 
   it('can also be specified by an environment variable', () => {

@@ -100,6 +100,17 @@ it('an encrypted value shows its provider and the name of its encryption key', (
   });
 });
 
+it.each([
+  ['aescbc', 'aescbckey-2027-01-10T07:05:11Z', 'x:y:'.padEnd(48, '\xff')],
+  ['aescbc', 'team:2', 'x:'.padEnd(48, '\xff')],
+  ['secretbox', 'secretboxkey-2027-01-10T07:05:11+01:00', 'x:\xff'],
+  ['aesgcm', 'key1', 'x:\xff'],
+  ['kms', 'arn:aws:kms', '\x00\x20x:'],
+])('the name of the %s key %s ends where its data begins', (provider, key, data) => {
+  const value = Buffer.from(`k8s:enc:${provider}:v1:${key}:${data}`, 'latin1');
+  expect(decodeValue(KEY, value)?.object).toEqual({ encrypted: { provider, version: 'v1', key } });
+});
+
 describe('damaged values', () => {
   it('are decoded up to the damage, and the position of the damage is reported', () => {
     const value = stored('v1 Pod');

@@ -171,6 +171,16 @@ it.each([
   expect(evidence.includes('not checked in its settings')).toBe(!isChecked);
 });
 
+it('a static pod may repeat a field, but not have a tab on an empty line', async () => {
+  const { examine, argv } = await scene();
+  const pod = `kind: Pod\nspec:\n  containers:\n  - command: [other]\n    command: ${JSON.stringify(['etcd', ...argv])}\n`;
+  expect((await examine({ 'etcd.yaml': pod })).settings.misreadings ?? []).toEqual([]);
+  const { settings } = await examine({ 'etcd.yaml': `${pod}\t\n` });
+  expect(settings.misreadings).toMatchObject([
+    { line: 6, problem: expect.stringContaining('tab') },
+  ]);
+});
+
 it('the name of a copy is not taken for that of a unit', async () => {
   const { first } = await (await scene()).examine({
     'pasted.txt': '[Service]\nExecStart=etcd FLAGS',

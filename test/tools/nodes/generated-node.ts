@@ -202,6 +202,7 @@ export class GeneratedNode {
     put(
       join(this.staticPods, file),
       this.#text({
+        apiVersion: 'v1',
         kind: 'Pod',
         metadata: { name },
         spec: { containers: [{ name, command, volumeMounts }], volumes: hostPaths },
@@ -331,12 +332,18 @@ export class GeneratedNode {
       this.#text({
         'write-kubeconfig': this.#unused('root/kubeconfig'),
         'kube-apiserver-arg': passed.slice(2),
+        'agent-token-file': this.#unused('etc/overridden-token'),
       }),
     );
     put(
       this.#at(`${directory}/config.yaml.d/10.yaml`),
       this.#text({
-        'kube-apiserver-arg+': passed.slice(1, 2),
+        'kube-apiserver-arg+': [
+          ...passed.slice(1, 2),
+          `service-account-key-file+=${this.#file('etc/later.pub')}`,
+          `service-account-key-file-=${this.#file('etc/earlier.pub')}`,
+        ],
+        'flannel-conf': this.#file('etc/flannel.json', {}),
         'agent-token-file': this.#file('etc/agent-token'),
       }),
     );

@@ -10,7 +10,8 @@ import { layoutIn } from '../../../src/tools/nodes/needs/layout.js';
 import { pathsIn } from '../../../src/tools/nodes/needs/named-files.js';
 import { needsOf } from '../../../src/tools/nodes/needs/node-needs.js';
 import { readinessOf } from '../../../src/tools/nodes/readiness.js';
-import { parseConfig } from '../../../src/tools/pods/config-text.js';
+import { ConfigText } from '../../../src/tools/pods/config-text.js';
+import { put } from '../../commands/recovery/node.js';
 import { scaled } from '../../support/scale.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { GeneratedNode, nodeShapes } from './generated-node.js';
@@ -53,6 +54,43 @@ it.skipIf(IS_WINDOWS)(
   },
 );
 
+async function judgedFiles(files: Readonly<Record<string, string>>) {
+  const root = realpathSync(await tempDir());
+  for (const [name, text] of Object.entries(files))
+    put(`${root}/${name}`, text.replaceAll('ROOT', root));
+  const reader = new TreeReader(ARCHIVE_LIMITS);
+  const isRancher = K3S_TOKEN in files;
+  await addControlPlane(reader, `${root}/${isRancher ? K3S : 'etc/kubernetes/manifests'}`);
+  const { failures } = await judged(reader.tree);
+  return failures.map((failure) => failure.replaceAll(root, ''));
+}
+
+const K3S = 'var/lib/rancher/k3s';
+const K3S_TOKEN = `${K3S}/server/token`;
+const MANIFEST = 'etc/kubernetes/manifests/kube-apiserver.yaml';
+const POD = `apiVersion: v1
+kind: Pod
+spec:
+  containers:
+  - command: [kube-apiserver, --audit-policy-file=ROOT/audit.yaml]
+`;
+const OF_K3S = { [K3S_TOKEN]: 'word', [`${K3S}/server/db/etcd/config`]: 'name: m' };
+const OF_KUBEADM = { [MANIFEST]: POD, 'audit.yaml': 'kind: Policy\n' };
+
+it.skipIf(IS_WINDOWS).each([
+  ['the kubelet', MANIFEST, OF_KUBEADM],
+  ['kube-apiserver', 'audit.yaml', OF_KUBEADM],
+  ['k3s', 'etc/rancher/k3s/config.yaml.d/1.YML', OF_K3S],
+])('%s refuses a tab in %s, but not a repeated field', async (program, name, node) => {
+  const files: Record<string, string> = node;
+  const withLines = (lines: string) =>
+    judgedFiles({ ...files, [name]: lines + (files[name] ?? '') });
+  expect(await withLines('kind: a\nkind: b\n')).toEqual([]);
+  expect(await withLines('\t\n')).toEqual([
+    expect.stringMatching(`^${program} does not start (with )?/${name}: line 1: a tab is not`),
+  ]);
+});
+
 it.each([
   ['etcd-s3-secret-key', 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY', false],
   ['etcd-s3-secret-key', '/JalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY', false],
@@ -68,7 +106,7 @@ it.each([
 
 it.each(['\n', '\r\n', '\r'])('a configuration may end its lines with %j', (end) => {
   const text = ['# audit', 'audit-policy-file: /etc/audit.yaml', ''].join(end);
-  expect(parseConfig('config.yaml', Buffer.from(text))).toEqual({
+  expect(new ConfigText('config.yaml', Buffer.from(text)).content).toEqual({
     'audit-policy-file': '/etc/audit.yaml',
   });
 });

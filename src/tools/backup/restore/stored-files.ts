@@ -8,7 +8,12 @@ import {
   tryAtRestKeys,
 } from '../../nodes/at-rest-keys.js';
 import { layoutIn } from '../../nodes/needs/layout.js';
-import { type NodeNeeds, needsOf, programNamed } from '../../nodes/needs/node-needs.js';
+import {
+  embeddedApiServer,
+  type NodeNeeds,
+  needsOf,
+  programNamed,
+} from '../../nodes/needs/node-needs.js';
 import { tokenFaults } from '../../nodes/rancher-token.js';
 import { copiedNode, isEncryptionConfig, isInManifestDirectory } from '../../pods/copied-node.js';
 import { type NodeFiles, type StorageSettings, storageSettingsOf } from '../../pods/node-layout.js';
@@ -218,7 +223,7 @@ export function storageSettingsAmong(
   tree: FileTree,
   node: NodeNeeds | undefined,
 ): StorageSettings[] {
-  const server = node && programNamed(node, 'kube-apiserver');
+  const server = node && (programNamed(node, 'kube-apiserver') ?? embeddedApiServer(node));
   const own = server && storageSettingsOf(server.source, server);
   const isKnown = server?.hasAllSettings && server.values.has('etcd-servers');
   if (own !== undefined && (own.config === undefined ? isKnown : tree.has(own.config)))

@@ -1,12 +1,9 @@
 import { posix } from 'node:path';
 import type { FileTree } from '../../../base/platform/files/file-tree.js';
-import { Secret } from '../../../base/secret.js';
-import { ToolError } from '../../../base/tool-error.js';
-import { textAt } from '../../decoding/object-fields.js';
-import { configIn } from '../../pods/copied-node.js';
 import { listedSettings } from '../../pods/static-pod.js';
 import type { Layout } from './layout.js';
-import type { Need, Program, Setting } from './need.js';
+import type { Need, Program } from './need.js';
+import { rancherSettings } from './rancher-settings.js';
 import { variablesIn } from './services.js';
 
 /*
@@ -91,17 +88,20 @@ export function etcdWithoutUnit(tree: FileTree, root: string): Program[] {
 
 /** Returns k3s or RKE2. Both keep their certificates in etcd, encrypted with the token. */
 export function rancherServer(
+  tree: FileTree,
   { server, product, root = '/' }: Layout & { readonly kind: 'rancher' },
   service: Program | undefined,
 ): Program {
   const token = posix.join(server, 'token');
-  const settings = service?.settings ?? [];
   const directory = posix.join(root, 'etc/rancher', product);
-  const config = rancherConfig(root, product, settings);
+  const { config, settings, refusals } = rancherSettings(
+    tree,
+    root,
+    product,
+    service?.settings ?? [],
+  );
   const optional = [
     posix.join(server, 'cred/encryption-config.json'),
-    config,
-    `${config}.d`,
     posix.join(directory, 'registries.yaml'),
     posix.join(directory, 'audit-policy.yaml'),
     ...CONTAINERD_TEMPLATES.map((name) => posix.join(server, '../agent/etc/containerd', name)),
@@ -113,47 +113,13 @@ export function rancherServer(
     name: product,
     isEssential: true,
     settings,
+    refusals,
     volumes: undefined,
     ownNeeds: [
       { path: token, lack: 'fatal', extent: 'all' },
       ...(service?.ownNeeds ?? []),
+      ...[config, `${config}.d`].map((path) => ({ ...ifPresent(path), isApplied: true })),
       ...optional.map(ifPresent),
     ],
   };
-}
-
-function rancherConfig(root: string, product: string, settings: readonly Setting[]): string {
-  const named = settings.findLast(([name]) => ['c', 'config', 'config-file'].includes(name))?.[1];
-  return named?.startsWith('/') ? named : posix.join(root, 'etc/rancher', product, 'config.yaml');
-}
-
-/** Returns the tokens that the flags, variables and configuration of k3s or RKE2 have or name. */
-export function rancherTokens(
-  tree: FileTree,
-  { name: product, settings }: Program,
-  root = '/',
-): Secret[] {
-  const config = rancherConfig(root, product, settings);
-  const dropIns = tree
-    .namesIn(`${config}.d`)
-    .flatMap((name) => (/\.ya?ml$/.test(name) ? `${config}.d/${name}` : []));
-  return [...settings, ...[config, ...dropIns].flatMap((path) => tokenFields(tree, path))]
-    .flatMap(([name, value]) => {
-      if (name === 'token-file') return tree.find(value)?.content.toString().trim() || [];
-      // A variable that is not expanded is not the token.
-      const isToken = ['t', 'token', `${product.toUpperCase()}_TOKEN`].includes(name);
-      return isToken && /^[^$]/.test(value) ? value : [];
-    })
-    .map((token) => new Secret(token));
-}
-
-function tokenFields(tree: FileTree, path: string): Setting[] {
-  try {
-    const config = configIn(tree, path);
-    return ['token', 'token-file'].map((name) => [name, textAt(config, name) ?? '']);
-  } catch (error) {
-    // The file is optional, and one that cannot be parsed is among the gaps.
-    if (error instanceof ToolError) return [];
-    throw error;
-  }
 }

@@ -83,6 +83,18 @@ const SETTINGS = {
   none: ['boot-id-file', 'machine-id-file', 'runtime-config', 'issuer-certificate-authority'],
 } as const;
 
+/** The settings whose file is YAML. The EncryptionConfiguration has a check of its own. */
+export const YAML_SETTINGS: ReadonlySet<string> = new Set([
+  ...['config', 'config-dir', 'config-file', 'image-credential-provider-config'],
+  ...['kubeconfig', 'authentication-kubeconfig', 'authorization-kubeconfig'],
+  ...['admission-control-config-file', 'egress-selector-config-file', 'tracing-config-file'],
+  ...['audit-policy-file', 'audit-webhook-config-file', 'authentication-config'],
+  ...['authentication-token-webhook-config-file', 'authorization-config'],
+  ...['authorization-webhook-config-file', 'leader-migration-config'],
+  // k3s and RKE2
+  ...['private-registry', 'pod-security-admission-config-file'],
+]);
+
 export type KnownUse = keyof typeof SETTINGS;
 
 export const KNOWN_USES: ReadonlyMap<string, KnownUse> = new Map(

@@ -12,7 +12,7 @@ import type { Setting } from './need.js';
 const OUTPUT =
   /(^|-)(log|output|socket|sock|pid|lock|touch|metrics|data|wal|root|state|cache|snapshot|storage|tsdb)s?(-(file|path|dir|directory))?$|^write-/;
 const INPUT =
-  /((^|-|ca|cert|key|crl)file|config|(client|peer|server|tls|private|cert|ca)-key|cert|-ca|certificate|authority|bundle|config-dir)$|^private-registry$/;
+  /((^|-|ca|cert|key|crl)file|config|(client|peer|server|tls|private|cert|ca)-key|cert|-ca|certificate|authority|bundle|config-dir)$|^(private-registry|flannel(-cni)?-conf)$/;
 /** A name alone does not make a value a relative path: it may be a label, a version or a secret. */
 const RELATIVE_PATH =
   /^\.\.?\/[^:]+$|^(?!-)[\w.$%(){}/-]+\.(crt|cer|key|pem|pub|ya?ml|json|conf|cfg|csv|ini|toml|txt|kubeconfig)$/;
@@ -45,11 +45,14 @@ export function pathsIn(settings: readonly Setting[]): NamedPath[] {
   });
 }
 
-/** k3s and RKE2 pass flags on, as in `kube-apiserver-arg: audit-policy-file=/etc/audit.yaml`. */
+/**
+ * k3s and RKE2 pass flags on, as in `kube-apiserver-arg: audit-policy-file=/etc/audit.yaml`. With `+=`
+ * or `-=`, the value goes after or before their own.
+ */
 export function withPassedFlags(settings: readonly Setting[]): Setting[] {
   return settings.flatMap(([setting, value]): Setting[] => {
     if (!setting.endsWith('-arg')) return [[setting, value]];
-    const [, flag, passed = ''] = /^-*([\w.-]+)=(.*)$/s.exec(value) ?? [];
+    const [, flag, passed = ''] = /^-*([\w.-]*\w)[+-]*=(.*)$/s.exec(value) ?? [];
     return flag === undefined ? [] : [[flag, passed]];
   });
 }
@@ -132,10 +135,7 @@ export function settingsInText(text: string): Setting[] {
   return [...lines].map(([, name = '', path = '']) => [flagNameOf(name), path]);
 }
 
-/** Turns `kubeConfigFile` and `CA_FILE` into the form of flags. With `+`, k3s adds to a list. */
+/** Turns `kubeConfigFile` and `CA_FILE` into the form of flags. */
 export function flagNameOf(name: string): string {
-  return name
-    .replace(/(?<=[a-z])(?=[A-Z])|_/g, '-')
-    .replace(/\+$/, '')
-    .toLowerCase();
+  return name.replace(/(?<=[a-z])(?=[A-Z])|_/g, '-').toLowerCase();
 }

@@ -60,7 +60,14 @@ export interface Program {
   readonly volumes: readonly Volume[] | undefined;
   readonly workingDirectory?: string | undefined;
   /** What it reads although no setting names it, such as its unit or a default file. */
-  readonly ownNeeds: readonly Pick<Need, 'path' | 'lack' | 'extent'>[];
+  readonly ownNeeds: readonly OwnNeed[];
+  /** Why it does not start with those files. */
+  readonly refusals?: readonly string[];
+}
+
+interface OwnNeed extends Pick<Need, 'path' | 'lack' | 'extent'> {
+  /** Whether it is a configuration whose fields are among the program's settings already. */
+  readonly isApplied?: boolean;
 }
 
 /** A program with the settings that are in force, also those of its configuration file. */

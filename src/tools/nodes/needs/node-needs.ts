@@ -1,6 +1,5 @@
 import { posix } from 'node:path';
 import type { FileTree } from '../../../base/platform/files/file-tree.js';
-import type { Secret } from '../../../base/secret.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { copiedNode } from '../../pods/copied-node.js';
 import { programSettings, valuesOf } from '../../pods/static-pod.js';
@@ -9,9 +8,9 @@ import {
   etcdWithoutUnit,
   kubeadmKubelet,
   rancherServer,
-  rancherTokens,
 } from './distributions.js';
 import type { Layout } from './layout.js';
+import { withPassedFlags } from './named-files.js';
 import type { ConfiguredProgram, Need, Program, Volume } from './need.js';
 import { staticPodsIn } from './pod-programs.js';
 import { ProgramNeeds } from './program-needs.js';
@@ -28,13 +27,13 @@ export interface NodeNeeds {
   readonly programs: readonly ConfiguredProgram[];
   /** A path is listed for each program that reads it. */
   readonly needs: readonly Need[];
-  /** Why an essential program does not start although its files are there. */
+  /** Why the manifest of an essential pod cannot be read, so that its needs are unknown. */
   readonly faults: readonly string[];
+  /** Why an essential program does not start although its files are there. */
+  readonly refusals: readonly string[];
   /** Why the programs may need more than `needs`. */
   readonly gaps: readonly string[];
   readonly secondEtcds: readonly SecondEtcd[];
-  /** Those that the flags, variables and configuration of k3s or RKE2 give to the server. */
-  readonly configuredTokens: readonly Secret[];
 }
 
 /** @param host the node's host name */
@@ -71,17 +70,17 @@ export async function needsOf(tree: FileTree, layout: Layout, host: string): Pro
   const secondEtcds = found.flatMap(({ program, reads }) =>
     program.isEssential ? secondEtcdsIn(reads.settings) : [],
   );
-  const server = found.find(
-    ({ program }) => layout.kind === 'rancher' && program.name === layout.product,
-  );
 
   return {
     layout,
     secondEtcds,
-    configuredTokens: server ? rancherTokens(tree, server.program, layout.root) : [],
     programs: await Promise.all(found.map(({ program }) => configured(tree, program))),
     needs: [...conventionalNeeds(layout), ...found.flatMap(({ reads }) => reads.needs)],
     faults: pods.flatMap(({ faults }) => faults),
+    refusals: [
+      ...pods.flatMap(({ refusals }) => refusals),
+      ...found.flatMap(({ program, reads }) => [...(program.refusals ?? []), ...reads.refusals]),
+    ],
     gaps: [
       ...pods.flatMap(({ doubts }) => doubts),
       ...found.flatMap(({ reads }) => reads.gaps),
@@ -93,6 +92,15 @@ export async function needsOf(tree: FileTree, layout: Layout, host: string): Pro
 
 export function programNamed(node: NodeNeeds, name: string): ConfiguredProgram | undefined {
   return node.programs.find((each) => each.name === name && each.isEssential);
+}
+
+/** Returns k3s or RKE2 with the flags that it passes to its API server, beside which it has its own. */
+export function embeddedApiServer(node: NodeNeeds): ConfiguredProgram | undefined {
+  const server = node.layout.kind === 'rancher' && programNamed(node, node.layout.product);
+  if (!server) return undefined;
+  const passed = server.settings.filter(([name]) => name === 'kube-apiserver-arg');
+  const values = valuesOf(withPassedFlags(passed));
+  return { ...server, values, file: (name) => values.get(name) ?? '', hasAllSettings: false };
 }
 
 /** Returns the services that belong to this layout. A package may have left units of others. */
@@ -121,7 +129,7 @@ async function hostPrograms(
   const serviceOf = (name: string) => services.find((each) => each.name === name);
   if (layout.kind === 'rancher') {
     const server = serviceOf(layout.product);
-    return [rancherServer(layout, server), ...services.filter((each) => each !== server)];
+    return [rancherServer(tree, layout, server), ...services.filter((each) => each !== server)];
   }
   const { root } = layout;
   if (root === undefined) return [];

@@ -4,6 +4,7 @@ import type { FileTree } from '../../../base/platform/files/file-tree.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { textAt } from '../../decoding/object-fields.js';
 import { configIn } from '../../pods/copied-node.js';
+import { manifestRefusal } from '../../pods/manifest-refusal.js';
 import { containersOf } from '../../pods/pod-spec.js';
 import { listedSettings } from '../../pods/static-pod.js';
 import { programOfManifest } from './layout.js';
@@ -11,14 +12,17 @@ import { CONTROL_PLANE, type Program } from './need.js';
 
 export interface StaticPods {
   readonly programs: readonly Program[];
-  /** Why the kubelet would not start a pod of the control plane. */
+  /** Why the manifest of a pod of the control plane cannot be read. */
   readonly faults: readonly string[];
+  /** Why the kubelet would not start such a pod from a manifest that can. */
+  readonly refusals: readonly string[];
   readonly doubts: readonly string[];
 }
 
 /** Returns the containers that a kubelet starts from a directory: those of all files without a leading dot. */
 export function staticPodsIn(tree: FileTree, directory: string): StaticPods {
   const [programs, faults, doubts]: [Program[], string[], string[]] = [[], [], []];
+  const refusals: string[] = [];
   const firstManifests = new Map<string, string>();
   const manifests = tree
     .namesIn(directory)
@@ -38,16 +42,24 @@ export function staticPodsIn(tree: FileTree, directory: string): StaticPods {
     const id = `${textAt(pod, 'metadata', 'namespace')}/${name}`;
     const first = firstManifests.get(id);
     if (first === undefined) firstManifests.set(id, manifest);
-    else doubts.push(`the kubelet may run ${manifest} in place of ${first}`);
-    programs.push(...programsOf(pod, name, manifest, first === undefined));
+    const own = programsOf(pod, name, manifest, first === undefined);
+    // The files of a pod with a slip are needed again once that is corrected.
+    programs.push(...own);
+    const refusal = manifestRefusal(configIn(tree, manifest));
+    if (refusal !== undefined) {
+      const reasons = own.some(({ isEssential }) => isEssential) ? refusals : doubts;
+      reasons.push(`the kubelet does not start ${manifest}: ${refusal}`);
+    } else if (first !== undefined) {
+      doubts.push(`the kubelet may run ${manifest} in place of ${first}`);
+    }
   }
-  return { programs, faults, doubts };
+  return { programs, faults, refusals, doubts };
 }
 
 /** Returns a pod, or why a file is none. */
 function podIn(tree: FileTree, manifest: string): Exclude<PlainValue, string> | string {
   try {
-    const pod = configIn(tree, manifest);
+    const pod = configIn(tree, manifest).content;
     return containersOf(pod).length > 0 ? pod : `${manifest} has no pod`;
   } catch (error) {
     if (error instanceof ToolError) return error.message;

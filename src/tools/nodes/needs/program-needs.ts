@@ -2,9 +2,11 @@ import { posix } from 'node:path';
 import { isPlainObject } from '../../../base/plain-value.js';
 import type { FileTree } from '../../../base/platform/files/file-tree.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { MAX_CONFIG_BYTES } from '../../pods/config-text.js';
+import { textAt } from '../../decoding/object-fields.js';
+import { type ConfigText, MAX_CONFIG_BYTES } from '../../pods/config-text.js';
 import { configIn } from '../../pods/copied-node.js';
 import { isWithin, pathOnMachine, volumeAt } from '../../pods/volumes.js';
+import { YAML_SETTINGS } from './known-settings.js';
 import { type Layout, pathOnNode } from './layout.js';
 import {
   isDataOrLog,
@@ -41,8 +43,14 @@ const PLACEHOLDERS: Readonly<Record<string, Need['extent']>> = {
 };
 /** `known-settings.ts` has all that these programs write, so nothing else is taken for an output. */
 const KNOWN_PROGRAMS = [...CONTROL_PLANE, 'kubelet'];
-/** The directories of which a program reads each file as a configuration, whatever their names are. */
-const DROP_IN_SETTINGS = ['config-dir', 'image-credential-provider-config'];
+/** The settings that may name a directory of configurations, with the names of those that are read. */
+const DROP_INS = new Map([
+  ['config-dir', /\.conf$/],
+  ['image-credential-provider-config', YAML_NAME],
+]);
+const ANY_DROP_IN = /\.(ya?ml|conf)$/;
+/** These run the programs of Kubernetes, and pass flags on to them. */
+const RANCHER_PROGRAMS = ['k3s', 'rke2'];
 const DEVICE_TYPES = ['Socket', 'CharDevice', 'BlockDevice'];
 
 /** What one program reads: the files that its settings name, those that these name, and its volumes. */
@@ -50,6 +58,8 @@ export class ProgramNeeds {
   readonly needs: Need[] = [];
   /** What could not be followed, so that the program may need more. */
   readonly gaps: string[] = [];
+  /** Why it does not start although its files are there. */
+  readonly refusals: string[] = [];
   /** The sockets that it connects to. */
   readonly sockets: string[] = [];
   /** The directories whose static pods it runs. */
@@ -70,11 +80,11 @@ export class ProgramNeeds {
     this.#layout = layout;
     this.#program = program;
     this.#volumes = [...(program.volumes ?? [])];
-    for (const { path, lack, extent } of program.ownNeeds) {
+    for (const { path, lack, extent, isApplied } of program.ownNeeds) {
       const onNode = pathOnNode(layout, path);
       if (UNEXPANDED.test(path)) this.#addGap(path);
       else if (!isLeftOutFile(onNode) && !isTemporary(onNode)) this.#add(path, lack, extent);
-      if (/\.(yaml|json|yaml\.d)$/.test(path)) this.#follow(path, path);
+      if (/\.(yaml|json)$/.test(path) && !isApplied) this.#follow(path, path, '');
     }
     this.#addSettings(this.#withoutUnusedKubeconfig(settingsInForce(program.settings)));
     for (const volume of this.#volumes) this.#addVolume(volume);
@@ -151,37 +161,56 @@ export class ProgramNeeds {
         });
     }
     if (/(manifest|static-pod)-path$/.test(setting)) this.podDirectories.push(path);
-    else if (use !== 'directory') this.#follow(path, seen, DROP_IN_SETTINGS.includes(setting));
+    else if (use !== 'directory') this.#follow(path, seen, setting);
   }
 
   /**
    * Adds what a configuration names, or each one in a directory.
    * @param seen where the program sees it
+   * @param setting the one that names it
    */
-  #follow(path: string, seen: string, hasDropIns = false): void {
+  #follow(path: string, seen: string, setting: string): void {
     const entry = this.#tree.find(path);
     if (entry === undefined || this.#followed.has(entry)) return;
     this.#followed.add(entry);
     if (entry.kind === 'directory') {
-      const names = hasDropIns || path.endsWith('.d') ? this.#tree.namesIn(path) : [];
-      for (const name of names.filter((each) => /\.(ya?ml|conf)$/.test(each)))
-        this.#follow(posix.join(path, name), posix.join(seen, name));
+      const dropIn = DROP_INS.get(setting) ?? (path.endsWith('.d') ? ANY_DROP_IN : undefined);
+      for (const name of this.#tree.namesIn(path).filter((each) => dropIn?.test(each)))
+        this.#follow(posix.join(path, name), posix.join(seen, name), setting);
       return;
     }
     const { content } = entry;
     if (content.includes('-----BEGIN ') && /\.(crt|key|pem|pub)$/.test(path)) return;
-    this.#addSettings(this.#settingsIn(path, seen, content));
+    this.#addSettings(this.#settingsIn(path, seen, content, setting));
   }
 
-  #settingsIn(path: string, seen: string, content: Buffer): Setting[] {
+  #settingsIn(path: string, seen: string, content: Buffer, setting: string): Setting[] {
+    const { name, isEssential } = this.#program;
+    const isKnown = [...KNOWN_PROGRAMS, ...RANCHER_PROGRAMS].includes(name);
+    const mustBeYaml = isEssential && isKnown && YAML_SETTINGS.has(setting);
     try {
       const config = configIn(this.#tree, path);
-      if (isPlainObject(config)) return settingsInConfig(config, seen);
+      if (mustBeYaml) this.#judge(path, config);
+      if (isPlainObject(config.content)) return settingsInConfig(config.content, seen);
     } catch (error) {
       if (!(error instanceof ToolError)) throw error;
-      if (YAML_NAME.test(path) && this.#program.isEssential) this.gaps.push(error.message);
+      if (mustBeYaml && content.length <= MAX_CONFIG_BYTES)
+        this.refusals.push(`${name} does not start with ${error.message}`);
+      else if (YAML_NAME.test(path) && isEssential) this.gaps.push(error.message);
     }
     return content.length > MAX_CONFIG_BYTES ? [] : settingsInText(content.toString());
+  }
+
+  #judge(path: string, { content, yamlRefusal, objectRefusal, repetition }: ConfigText): void {
+    const { name, settings } = this.#program;
+    // As a member, etcdkit reads all that it has read here.
+    if (settings.some(([flag, word]) => flag === '' && word === 'serve')) return;
+    // Not all of these files are read as objects, so a fault must hold for both ways.
+    if (yamlRefusal !== undefined && objectRefusal !== undefined)
+      this.refusals.push(`${name} does not start with ${path}: ${yamlRefusal}`);
+    // Which of these kinds Kubernetes reads strictly depends on its release.
+    else if (repetition && textAt(content, 'apiVersion')?.includes('.config.k8s.io/'))
+      this.gaps.push(`${name} may not start with ${path}: ${repetition}`);
   }
 
   #addVolume({ hostPath: path, hostPathType: type = '', isReadOnly }: Volume): void {

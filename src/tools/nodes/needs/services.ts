@@ -5,7 +5,6 @@ import { systemdVariables } from '../../pods/systemd/environment-file.js';
 import { Unit } from '../../pods/systemd/unit.js';
 import { searchUnit, UNIT_DIRECTORIES, type UnitTree } from '../../pods/systemd/unit-search.js';
 import type { Variable } from '../../pods/written.js';
-import { flagNameOf } from './named-files.js';
 import { CONTROL_PLANE, lackFor, type Program } from './need.js';
 
 /* The services of a host that belong to its control plane, as systemd starts them. */
@@ -111,10 +110,7 @@ function serviceOf(
   for (const value of isBackup ? [] : unit.values('LoadCredential'))
     need(value.replace(/^[^:]*:/, ''), required);
 
-  const settings = [
-    ...rancherFlags(variables),
-    ...listedSettings(variables, unit.commandWith(variables, true)),
-  ];
+  const settings = listedSettings(variables, unit.commandWith(variables, true));
   const user = unit.values('User').at(-1);
   return {
     ...identity,
@@ -125,14 +121,6 @@ function serviceOf(
     workingDirectory: unit.values('WorkingDirectory').at(-1)?.replace(/^-/, '') ?? '/',
     ownNeeds,
   };
-}
-
-/** k3s and RKE2 take some flags from variables, as in `K3S_TOKEN_FILE`. */
-function rancherFlags(variables: readonly Variable[]): Program['settings'] {
-  return variables.flatMap(({ name, value = '' }) => {
-    const flag = /^(?:K3S|RKE2)_(\w+_FILE)$/.exec(name)?.[1];
-    return flag === undefined ? [] : [[flagNameOf(flag), value] as const];
-  });
 }
 
 export function variablesIn(tree: FileTree, path: string): Variable[] {

@@ -1,5 +1,8 @@
 /** Recognizes the kind of a file of settings by its content, and passes it to its reader. */
 
+import { withNewlines } from '../../../../base/go-yaml/document.js';
+import { goRefusalOf } from '../../../../base/go-yaml/refusal.js';
+import { parseJson } from '../../../../base/plain-value.js';
 import type { Fs } from '../../../../base/platform/files/fs.js';
 import { ToolError } from '../../../../base/tool-error.js';
 import { launchesOfCompose } from './compose.js';
@@ -60,7 +63,21 @@ async function launchesOfContainers(fs: Fs, file: string, text: string): Promise
       throw new ToolError('invalid-input', `${file} has more than ${MAX_MEMBERS} members`);
     }
     // The kubelet ignores whatever follows a static pod.
-    if (launches[0]?.platform?.kind === 'static-pod') break;
+    if (launches[0]?.platform?.kind === 'static-pod')
+      return launches.map((launch) => withSlipOfManifest(launch, file, text));
   }
   return launches;
+}
+
+/** Adds a line that is valid YAML, but not for the kubelet. */
+function withSlipOfManifest(launch: Launch, file: string, text: string): Launch {
+  const slip = parseJson(text) === undefined ? goRefusalOf(withNewlines(text)) : undefined;
+  if (slip === undefined) return launch;
+  const misreading = {
+    file,
+    line: slip.line,
+    problem: `the kubelet cannot read the manifest, because ${slip.reason}`,
+    remedy: 'correct the line',
+  };
+  return { ...launch, misreadings: [misreading, ...(launch.misreadings ?? [])] };
 }

@@ -3,10 +3,13 @@
 import { isAlias, isCollection, isNode, isSeq, LineCounter } from 'yaml';
 import { aliasTarget, plainContent, yamlDocuments } from '../../../../base/bounded-yaml.js';
 import { errorMessage } from '../../../../base/errors.js';
+import { GoLexer } from '../../../../base/go-yaml/lexer.js';
 import type { PlainValue } from '../../../../base/plain-value.js';
 import { ToolError } from '../../../../base/tool-error.js';
 import type { FieldPath } from '../../../pods/pod-spec.js';
 import type { Place } from '../../../pods/written.js';
+
+const KUBERNETES_OBJECT = /^kind *:|"kind" *:/m;
 
 /** A value in a file. All its scalars are strings. */
 export interface Located {
@@ -19,7 +22,9 @@ export interface Located {
 export function* documentsIn(file: string, text: string): Generator<Located> {
   const lineCounter = new LineCounter();
   const options = { lineCounter, schema: 'failsafe', merge: true, logLevel: 'silent' } as const;
-  for (const document of yamlDocuments(text, options)) {
+  // Compose refuses a repeated key, but Kubernetes takes the last.
+  const uniqueKeys = !KUBERNETES_OBJECT.test(text);
+  for (const document of yamlDocuments(text, { ...options, uniqueKeys, lexer: new GoLexer() })) {
     const placeOf = (...path: FieldPath): Place => {
       let node: unknown = document.contents;
       for (const key of path) node = childOf(node, key) ?? node;
@@ -38,8 +43,9 @@ export function* documentsIn(file: string, text: string): Generator<Located> {
 function childOf(parent: unknown, key: string | number): unknown {
   const node = isAlias(parent) ? aliasTarget(parent) : parent;
   if (!isCollection(node)) return undefined;
-  const own = node.get(key, true);
-  if (own !== undefined || isSeq(node)) return own;
+  if (isSeq(node)) return node.get(key, true);
+  const own = node.items.findLast((pair) => String(pair.key) === key);
+  if (own !== undefined) return own.value;
   // The library turns a merge key into a symbol.
   const merged = node.items.find((pair) => /^(<<|Symbol\(<<\))$/.test(String(pair.key)))?.value;
   return (isSeq(merged) ? merged.items : [merged]).map((map) => childOf(map, key)).find(Boolean);

@@ -1,6 +1,7 @@
+/* Reads YAML as etcd, Kubernetes and k3s do, which all use Go's YAML (go-yaml v2, YAML 1.1). */
+
 import {
   type Alias,
-  type Document,
   isAlias,
   isMap,
   isNode,
@@ -11,10 +12,10 @@ import {
   Scalar,
   type YAMLMap,
 } from 'yaml';
-import { aliasTarget, isLimitError, yamlDocuments } from '../../base/bounded-yaml.js';
-import { errorMessage } from '../../base/errors.js';
-import { indentBrackets } from './yaml-flow.js';
-import { resolveScalar, resolveTagged, type ScalarValue } from './yaml-scalar.js';
+import { aliasTarget, isLimitError, yamlDocuments } from '../bounded-yaml.js';
+import { errorMessage } from '../errors.js';
+import { GoLexer } from './lexer.js';
+import { resolveScalar, resolveTagged, type ScalarValue } from './scalar.js';
 
 /** A value of a YAML document, with its line number. */
 export type YamlValue = YamlScalar | YamlList | YamlMap;
@@ -44,62 +45,62 @@ export interface YamlDocument {
   readonly root: YamlValue | undefined;
   /** Keys that occur twice in a map, each with the line of its later occurrence. */
   readonly repeatedKeys: readonly { readonly key: string; readonly line: number }[];
+  /** The first line that sets a key again, also one that a merge key (`<<`) has set. */
+  readonly overridingLine: number | undefined;
   /** Values that are referenced by an alias (`*name`). */
   readonly referenced: ReadonlySet<YamlValue>;
   /** Line of a second document, which is ignored. */
   readonly nextDocumentLine: number | undefined;
 }
 
+/** Its message may quote the text, unless it is about a limit. */
+export class YamlError extends Error {
+  readonly line: number;
+  readonly reason: string;
+  readonly isLimit: boolean;
+
+  constructor(line: number, reason: string, isLimit = false) {
+    super(`line ${line}: ${reason}`);
+    this.line = line;
+    this.reason = reason;
+    this.isLimit = isLimit;
+  }
+}
+
+/** Replaces each line break of YAML 1.1 with a newline. */
+export function withNewlines(text: string): string {
+  return text.replace(/\r\n|[\r\x85\u2028\u2029]/g, '\n');
+}
+
 /**
- * Parses the first document of a text like etcd (go-yaml v2, YAML 1.1): the last occurrence of a
- * repeated key counts, and a merge key (`<<`) overrides the entries that precede it.
- * @throws Error with the line number
+ * Parses the first document of a text: the last occurrence of a repeated key counts, and a merge key
+ * (`<<`) overrides the entries that precede it. It also reads what `goRefusalOf` objects to.
+ * @param text with newlines as its only line breaks
+ * @throws YamlError
  */
 export function parseYamlDocument(text: string): YamlDocument {
-  const given = parseFirst(text);
-  const [fault] = given.parsed?.errors ?? [];
-  if (fault === undefined) return readFirst(text, given);
-  const indented = isLimitError(fault) ? undefined : indentBrackets(text);
-  const second = indented === undefined ? undefined : parseFirst(indented);
-  if (indented !== undefined && second?.parsed?.errors.length === 0) {
-    return readFirst(indented, second);
-  }
-  const { line } = given.lines.linePos(fault.pos[0]);
-  // If the line contains a no-break space, say so in the error, because it looks like a normal
-  // space. Text copied from a web page often contains such spaces.
-  const isCopied = text.split('\n')[line - 1]?.includes('\u00a0');
-  throw new Error(`line ${line}: ${fault.message}${isCopied ? ' (no-break space)' : ''}`);
-}
-
-function readFirst(text: string, { parsed, lines }: ParsedText): YamlDocument {
-  const reader = new NodeReader(lines);
-  const { contents } = parsed ?? {};
-  const end = parsed?.range?.[2] ?? text.length;
-  return {
-    root: isNode(contents) ? reader.read(contents) : undefined,
-    repeatedKeys: reader.repeatedKeys,
-    referenced: reader.referenced,
-    nextDocumentLine: nextContentLine(text, end),
-  };
-}
-
-interface ParsedText {
-  readonly parsed: Document.Parsed | undefined;
-  readonly lines: LineCounter;
-}
-
-/** Parses only the first document; syntax errors after it are ignored. */
-function parseFirst(text: string): ParsedText {
   const lines = new LineCounter();
   const [parsed] = yamlDocuments(text, {
     firstOnly: true,
+    lexer: new GoLexer(),
     schema: 'failsafe',
     version: '1.1',
     uniqueKeys: false,
     lineCounter: lines,
     logLevel: 'silent',
   });
-  return { parsed, lines };
+  const [fault] = parsed?.errors ?? [];
+  if (fault !== undefined) {
+    const { line } = lines.linePos(fault.pos[0]);
+    // Text copied from a web page often has a no-break space, which looks like a normal one.
+    const hint = text.split('\n')[line - 1]?.includes('\u00a0') ? ' (no-break space)' : '';
+    throw new YamlError(line, fault.message + hint, isLimitError(fault));
+  }
+  const reader = new NodeReader(lines);
+  const root = isNode(parsed?.contents) ? reader.read(parsed.contents) : undefined;
+  const { repeatedKeys, overridingLine, referenced } = reader;
+  const nextDocumentLine = nextContentLine(text, parsed?.range?.[2] ?? text.length);
+  return { root, repeatedKeys, overridingLine, referenced, nextDocumentLine };
 }
 
 /**
@@ -116,6 +117,7 @@ function nextContentLine(text: string, end: number): number | undefined {
 /** Converts the nodes of a document into values, in the order of the text. */
 class NodeReader {
   readonly repeatedKeys: { key: string; line: number }[] = [];
+  overridingLine: number | undefined;
   readonly referenced = new Set<YamlValue>();
   readonly #lines: LineCounter;
   readonly #anchors = new Map<Node | undefined, YamlValue>();
@@ -135,7 +137,7 @@ class NodeReader {
     const line = this.#line(node);
     if (isScalar(node)) return this.#scalar(node, line);
     if (isMap(node)) return { kind: 'map', line, entries: this.#entries(node) };
-    if (!isSeq(node)) throw new Error(`line ${line}: unexpected content`);
+    if (!isSeq(node)) throw new YamlError(line, 'unexpected content');
     const items = node.items.map((item) => (isNode(item) ? this.read(item) : emptyValue(line)));
     return { kind: 'list', line, items };
   }
@@ -143,7 +145,7 @@ class NodeReader {
   #referTo(alias: Alias): YamlValue {
     const value = this.#anchors.get(aliasTarget(alias));
     if (value === undefined) {
-      throw new Error(`line ${this.#line(alias)}: unknown anchor '${alias.source}' referenced`);
+      throw new YamlError(this.#line(alias), `unknown anchor '${alias.source}' referenced`);
     }
     this.referenced.add(value);
     return value;
@@ -160,7 +162,7 @@ class NodeReader {
       const value = resolveTagged(tag, text);
       return { kind: 'scalar', line, value, text: typeof value === 'string' ? value : text };
     } catch (error) {
-      throw new Error(`line ${line}: ${errorMessage(error)}`);
+      throw new YamlError(line, errorMessage(error));
     }
   }
 
@@ -171,15 +173,16 @@ class NodeReader {
       const keyNode = isNode(key) ? this.read(key) : emptyValue(this.#line(map));
       const entry = isNode(value) ? this.read(value) : emptyValue(keyNode.line);
       if (isMergeKey(key)) {
-        this.#merge(entry, entries);
+        this.#merge(entry, entries, keyNode.line);
         continue;
       }
       if (keyNode.kind !== 'scalar' || keyNode.value === null) {
-        throw new Error(`line ${keyNode.line}: a key must be a string`);
+        throw new YamlError(keyNode.line, 'a key must be a string');
       }
       const { text, line } = keyNode;
       if (own.has(text)) this.repeatedKeys.push({ key: text, line });
       own.add(text);
+      if (entries.has(text)) this.overridingLine ??= line;
       entries.set(text, entry);
     }
     return entries;
@@ -189,15 +192,16 @@ class NodeReader {
    * Copies the entries of one or several maps. If several maps have the same key, the first map
    * takes precedence.
    */
-  #merge(from: YamlValue, entries: Map<string, YamlValue>): void {
+  #merge(from: YamlValue, entries: Map<string, YamlValue>, line: number): void {
     const maps = from.kind === 'list' ? from.items.toReversed() : [from];
     for (const map of maps) {
       if (map.kind !== 'map') {
-        throw new Error(
-          `line ${map.line}: map merge requires map or sequence of maps as the value`,
-        );
+        throw new YamlError(map.line, 'map merge requires map or sequence of maps as the value');
       }
-      for (const [key, value] of map.entries) entries.set(key, value);
+      for (const [key, value] of map.entries) {
+        if (entries.has(key)) this.overridingLine ??= line;
+        entries.set(key, value);
+      }
     }
   }
 

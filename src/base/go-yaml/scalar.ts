@@ -1,9 +1,9 @@
-import { readGoInteger } from '../../base/go-numbers.js';
+import { readGoInteger } from '../go-numbers.js';
 
 /** The value of a scalar. Whole numbers below 1e21 are bigints. */
 export type ScalarValue = null | boolean | number | bigint | string;
 
-/** The constants of YAML 1.1 that etcd's parser supports (go-yaml v2, resolve.go). */
+/** The constants of YAML 1.1 that Go supports (go-yaml v2, resolve.go). */
 const WORDS = new Map<string, ScalarValue>([
   ...words(true, 'y Y yes Yes YES true True TRUE on On ON'),
   ...words(false, 'n N no No NO false False FALSE off Off OFF'),
