@@ -251,6 +251,34 @@ describe('encrypted Secrets', () => {
     expect(outcome).toMatchObject({ exitCode: 0, written: [PATH] });
   });
 
+  it.each([
+    ['aescbc', 'aescbckey-2027-01-10T07:05:11Z', 'aescbckey-2027-01-10T07:41:30Z'],
+    ['secretbox', 'secretboxkey-2027-01-10T07:05:11Z', 'secretboxkey-2027-01-10T07:05:12Z'],
+    ['aesgcm', 'team:1', 'team:2'],
+  ])(
+    'of the %s key %s return beside their like, but not beside %s',
+    async (provider, own, next) => {
+      // Encrypted bytes may begin like the rest of a name.
+      const sealed = (name: string, start: string) =>
+        Buffer.from(`k8s:enc:${provider}:v1:${name}:${start.padEnd(48, '\xff')}`, 'latin1');
+      const beside = async (name: string) => {
+        const scene = await deleted({
+          [PATH]: sealed(own, ''),
+          'secrets/other/b': sealed(name, 'x:'),
+        });
+        return scene.undelete('--namespace=shop');
+      };
+      expect(await beside(own)).toMatchObject({ exitCode: 0, written: ['namespaces/shop', PATH] });
+      expect(await beside(next)).toMatchObject({
+        exitCode: 7,
+        written: ['namespaces/shop'],
+        stdout: expect.stringContaining(
+          `it needs the ${provider} key ${own}, which no such object`,
+        ),
+      });
+    },
+  );
+
   it('are refused, or with no configuration doubted, if the cluster has another key of that name', async () => {
     const other = 'secrets/other/b';
     const [scene, target] = [await Scene.start(), await Scene.start()];

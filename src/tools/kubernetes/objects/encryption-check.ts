@@ -1,5 +1,10 @@
 import { shownText } from '../../../base/shown-key.js';
-import { type Encryption, encryptionOf, keyText } from '../../decoding/encrypted-value.js';
+import {
+  type Encryption,
+  encryptionOf,
+  keyText,
+  possibleKeyNames,
+} from '../../decoding/encrypted-value.js';
 import { prefixRange } from '../../sources/source.js';
 import type { HarmAssessment } from './harm-check.js';
 import type { Registry } from './registry.js';
@@ -16,6 +21,8 @@ const MAX_COMPARED_VALUES = 32;
  * the same encryption key as the restored value.
  */
 interface OtherKeys {
+  /** The name of the wanted key, as far as it takes to tell it from theirs. */
+  name: string;
   /** Number of objects whose key has the same name as the wanted one. */
   namesakes: number;
   /** Whether some objects have a key of another name, or are not encrypted. */
@@ -44,7 +51,8 @@ export class EncryptionCheck {
 
   async judge(object: StoredObject): Promise<HarmAssessment> {
     const encryption = encryptionOf(object.keyValue.value);
-    const id = JSON.stringify([object.directory, encryption]);
+    const names = encryption && possibleKeyNames(object.keyValue.value);
+    const id = JSON.stringify([object.directory, encryption, names]);
     const verdict =
       this.#verdicts.get(id) ??
       (await (encryption ? this.#judgeKey(object, encryption) : this.#judgePlain(object)));
@@ -67,8 +75,8 @@ export class EncryptionCheck {
   async #judgeKey(object: StoredObject, encryption: Encryption): Promise<HarmAssessment> {
     const usage = await this.#keyUsage(object, encryption);
     if (usage === 'same-key') return {};
-    const { namesakes, hasOthers, lacking } = usage;
-    const key = keyText(encryption);
+    const { name, namesakes, hasOthers, lacking } = usage;
+    const key = keyText({ ...encryption, key: name });
     const isDecrypted = object.hiddenBy === undefined;
     const risk = riskOf(key, object);
     if (isDecrypted && namesakes > 0) {
@@ -90,10 +98,18 @@ export class EncryptionCheck {
   /** Looks for a neighbour that has the object's key. If there is none, says what they have. */
   async #keyUsage(object: StoredObject, encryption: Encryption): Promise<'same-key' | OtherKeys> {
     const key = keyText(encryption);
-    const found: OtherKeys = { namesakes: 0, hasOthers: false, lacking: undefined };
+    const found: OtherKeys = {
+      name: encryption.key,
+      namesakes: 0,
+      hasOthers: false,
+      lacking: undefined,
+    };
     for await (const neighbour of this.#now.list(object.directory)) {
       const other = encryptionOf(neighbour.keyValue.value);
-      if (other === undefined || keyText(other) !== key) {
+      const isAlike = other !== undefined && keyText(other) === key;
+      const longerName = isAlike ? differingName(object, neighbour) : undefined;
+      if (!isAlike || longerName !== undefined) {
+        found.name = longerName ?? found.name;
         found.hasOthers = true;
         if (other && neighbour.hiddenBy && other.provider !== 'kms')
           found.lacking ??= keyText(other);
@@ -122,6 +138,13 @@ export class EncryptionCheck {
     if (this.#past.source === this.#now.source) return true;
     return (await this.#past.get(path, revision))?.keyValue.value.equals(keyValue.value) === true;
   }
+}
+
+/** Returns the name of one value's key if another's differs after a colon, as `a:1` and `a:2` do. */
+function differingName(one: StoredObject, other: StoredObject): string | undefined {
+  const ours = possibleKeyNames(one.keyValue.value);
+  const theirs = possibleKeyNames(other.keyValue.value);
+  return ours.find((name, at) => name !== (theirs[at] ?? name));
 }
 
 function riskOf(key: string, { resource }: StoredObject): string {
