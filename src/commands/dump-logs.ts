@@ -12,14 +12,15 @@ import { LOG_FLAGS } from '../cli/sources/log-flags.js';
 import { argumentsOf, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
 import { documentText } from '../cli/wal/entry-documents.js';
 import { EntryDump } from '../cli/wal/entry-dump.js';
-import { entryLine } from '../cli/wal/entry-rows.js';
+import { entryLine, type ShownEntry } from '../cli/wal/entry-rows.js';
 import { footerText, headingText } from '../cli/wal/log-heading.js';
 import { LogDisplay } from '../cli/wal/log-reading.js';
 import { dumpRaw } from '../cli/wal/raw-dump.js';
 import type { SummaryOptions } from '../cli/wal/view/dump-summary.js';
 import { EVENTS_FLAG, lastOf, showsSummary, VIEW_FLAGS } from '../cli/wal/view-flags.js';
 import { type DumpChoice, dumpLog } from '../tools/read/wal-view/log-dump.js';
-import { ENTRY_TYPES } from '../tools/wal/decode-entry.js';
+import { ENTRY_TYPES, type EntryContent } from '../tools/wal/decode-entry.js';
+import { withoutSecrets } from '../tools/wal/hidden-secrets.js';
 import { type LogChoice, logPathOf } from '../tools/wal/open-log.js';
 
 const DEFAULT_ENTRY_TYPES = 'Normal,ConfigChange';
@@ -72,7 +73,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Prints the entries of a write-ahead log (WAL)';
   static override description =
-    'Prints the WAL of a running or stopped member. On a terminal, etcdkit says whose WAL it is, and prints one readable line for each entry. Given several members, it shows where their WALs diverge, or with --events who led in each term. It also takes a WAL directory or one WAL file. Corrupt records are skipped; the exit code is then 7.\n\nIn a pipe, and under the name etcd-dump-logs, it prints the entries after the last snapshot like etcd-dump-logs 3.6. With `-w json` every line is an object: a `log`, then one `entry` for each entry, then an `end`. With --raw there is one object for each record. Bytes are in base64; if a key is text, `key_text` has it. Kubernetes Secrets are left out unless --show-secrets or --raw is given. With `-w yaml` every entry is a document with readable keys and values, and with `-w k8s` only the Kubernetes objects are printed.';
+    'Prints the WAL of a running or stopped member. On a terminal, etcdkit says whose WAL it is, and prints one readable line for each entry. Given several members, it shows where their WALs diverge, or with --events who led in each term. It also takes a WAL directory or one WAL file. Corrupt records are skipped; the exit code is then 7.\n\nIn a pipe, and under the name etcd-dump-logs, it prints the entries after the last snapshot like etcd-dump-logs 3.6. With `-w json` every line is an object: a `log`, then one `entry` for each entry, then an `end`. With --raw there is one object for each record. Bytes are in base64; if a key is text, `key_text` has it. With `-w yaml` every entry is a document with readable keys and values, and with `-w k8s` only the Kubernetes objects are printed.\n\nKubernetes Secrets are left out, except with --show-secrets, with --raw, and in the text that the name etcd-dump-logs prints.';
   static override knownAs = [
     'wal dump|cat|print|list|get|log|logs DATA_DIR',
     'waldump|dump-wal DATA_DIR',
@@ -169,9 +170,11 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
     const decodesValues = format === 'yaml' || format === 'k8s';
     if (decodesValues && decoder !== '')
       throw new CommandFailure(ExitCode.Error, `--stream-decoder cannot be used with -w ${format}`);
+    // Under the name of etcd's tool, the text must be that of etcd's tool.
+    const isEtcdText = format === 'simple' && this.invocation.program !== 'etcdkit';
     const decoding = decodesValues
       ? await decodeOptions(flags)
-      : { showSecrets: flags['show-secrets'] };
+      : { showSecrets: flags['show-secrets'] || isEtcdText };
     const { terminal } = this;
     const display = new LogDisplay(terminal, (content) => this.write(content));
     const { write, onProgress } = display;
@@ -182,7 +185,10 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
       const options = { ...output, log, onProgress, startIndex: flags['start-index'] };
       return display.during(path, () => dumpRaw(nodeFs, path, options));
     }
-    const entryText = documentText(format, decoding) ?? entryLine;
+    const entryText =
+      documentText(format, decoding) ??
+      ((entry: ShownEntry, content: EntryContent) =>
+        entryLine(entry, withoutSecrets(content, decoding)));
     const dump = new EntryDump({ ...output, entryText, decoding });
     await display.during(path, async () => {
       // What became of a request depends on the entries before the first one that is shown, so the

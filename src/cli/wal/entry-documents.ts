@@ -4,7 +4,7 @@ import { bytesOf, type DecodedMessage } from '../../protocol/proto/text/message-
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { objectDocument } from '../../tools/decoding/object-document.js';
 import { shownBytes, shownContent } from '../../tools/decoding/secret-value.js';
-import { withValues } from '../../tools/wal/hidden-secrets.js';
+import { withoutHash, withValues } from '../../tools/wal/hidden-secrets.js';
 import { v2RequestOf } from '../../tools/wal/v2-requests.js';
 import { DEFAULT_BYTE_OPTIONS } from '../output/encoding-flags.js';
 import type { OutputFormat } from '../output/output-format.js';
@@ -80,7 +80,7 @@ export function rowWithObjects(decoding: DecodeOptions, isByRevision: boolean): 
     const marks = revision === undefined ? marksText(entry) : `\trevision ${revision}`;
     if (!('request' in content)) return `${entryRow(entry, content).trimStart()}${marks}`;
     const documents: string[] = [];
-    const request = withValues(content.request, (key, value, isPut) => {
+    const request = withValues(withoutHash(content.request, decoding), (key, value, isPut) => {
       if (!isPut) return shownBytes(key, value, decoding);
       const decoded = shownContent(key, value, decoding);
       if (Buffer.isBuffer(decoded)) return decoded;

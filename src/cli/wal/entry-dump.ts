@@ -1,6 +1,7 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { decodeEntryContent, type EntryContent } from '../../tools/wal/decode-entry.js';
+import { withoutSecrets } from '../../tools/wal/hidden-secrets.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { entryJson, entryRow, marksText, type ShownEntry } from './entry-rows.js';
@@ -66,18 +67,19 @@ export class EntryDump {
   async #takeDecoded(entry: ShownEntry, decoder: StreamDecoder): Promise<void> {
     const { asJson } = this.#options;
     const content = decodeEntryContent(entry);
+    const row = (): string => entryRow(entry, withoutSecrets(content, this.#options.decoding));
     const answer = await decoder.decode(entry.data);
     if (answer === undefined) {
       // etcd-dump-logs prints the row before it reads the decoder's answer, so its output ends with
       // the row and `EOF`.
-      if (!asJson) await this.#lines.add(`${entryRow(entry, content)}EOF`);
+      if (!asJson) await this.#lines.add(`${row()}EOF`);
       await this.end();
       const text = 'the stream decoder ended before the last entry';
       throw new CommandFailure(ExitCode.Error, text);
     }
     const { status, data } = answer;
     if (!asJson) {
-      await this.#addBytes(`${entryRow(entry, content)}\t${status}\t${data}${marksText(entry)}`);
+      await this.#addBytes(`${row()}\t${status}\t${data}${marksText(entry)}`);
       return;
     }
     const json = entryJson(entry, content, this.#options.decoding)

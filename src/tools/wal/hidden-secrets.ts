@@ -4,6 +4,7 @@ import {
   type DecodedMessage,
   type FieldSchema,
   type FieldValue,
+  messageOf,
 } from '../../protocol/proto/text/message-schema.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import {
@@ -12,11 +13,12 @@ import {
   SecretValue,
   shownBytes,
 } from '../decoding/secret-value.js';
-import type { EntryContent } from './decode-entry.js';
+import { type EntryContent, REMOVED } from './decode-entry.js';
 
 /*
  * Takes Kubernetes Secrets out of a logged request before it is printed: those that it stores, and
- * those that it compares with, at any depth of a transaction.
+ * those that it compares with, at any depth of a transaction. The hashes of passwords are
+ * hidden by the same flag.
  */
 
 /** The fields that hold a value, each with the field that has its key. `Path` is of the v2 API. */
@@ -26,11 +28,24 @@ const KEY_FIELDS: ReadonlyMap<string, string> = new Map([
   ['PrevValue', 'Path'],
 ]);
 
+const HASH_FIELD = 'hashedPassword';
+const REQUESTS_WITH_HASH = ['auth_user_add', 'auth_user_change_password'];
+
 /** Returns a request in which each Secret is replaced by its size, and marked as hidden. */
 export function withoutSecrets(content: EntryContent, options: DecodeOptions): EntryContent {
   if (options.showSecrets === true || !('request' in content)) return content;
-  const request = withValues(content.request, (key, value) => shownBytes(key, value, options));
+  const shown = withValues(content.request, (key, value) => shownBytes(key, value, options));
+  const request = withoutHash(shown, options);
   return request === content.request ? content : { ...content, request };
+}
+
+export function withoutHash(request: DecodedMessage, options: DecodeOptions): DecodedMessage {
+  for (const name of options.showSecrets === true ? [] : REQUESTS_WITH_HASH) {
+    const user = messageOf(request, name);
+    if (user !== undefined && bytesOf(user, HASH_FIELD).length > 0)
+      return withField(request, name, [withField(user, HASH_FIELD, [Buffer.from(REMOVED)])]);
+  }
+  return request;
 }
 
 /** Returns the data of an entry that cannot be decoded. It is marked if it may have a Secret. */

@@ -73,6 +73,8 @@ describe.skipIf(!hasRealEtcd)('Kubernetes Secrets', () => {
     const config = join(directory, 'keys.json');
     await writeFile(config, jsonObject('v1', 'EncryptionConfiguration', { resources }));
     keys = `--encryption-provider-config=${config}`;
+    const decoder = '#!/bin/sh\nwhile read -r entry; do echo "OK|read"; done\n';
+    await writeFile(join(directory, 'decoder'), decoder, { mode: 0o700 });
     const namespace = jsonObject('v1', 'Namespace', { metadata: { name: 'shop', uid: 'shop' } });
     await client.put('/registry/namespaces/shop', namespace);
     for (const [key, value] of contents('old')) await client.put(key, value);
@@ -107,13 +109,15 @@ describe.skipIf(!hasRealEtcd)('Kubernetes Secrets', () => {
     ['grep . --history', RECORDS, true],
     ['wal grep / --prefix --from=DIR --full', [...RECORDS, 'k8s'], true],
     ['wal grep / --prefix --from=DIR --fields', ['simple'], true],
-    ['dump-logs DIR', ['json', 'yaml', 'k8s'], true],
+    ['dump-logs DIR', [...RECORDS, 'k8s'], true],
+    ['dump-logs DIR --full --outcomes', ['simple'], true],
+    ['dump-logs DIR --stream-decoder=DECODER', ['simple'], true],
     ['dump-logs DIR --summary', ['simple'], true],
   ];
 
   it.each(REPORTS)('are in no format of %s, unless asked for', async (line, formats, hasValues) => {
     for (const format of formats) {
-      const whole = `${line.replace('OLD', `${old}`).replace('DIR', etcd.dataDir)} ${keys} -w ${format}`;
+      const whole = `${line.replace('OLD', `${old}`).replace('DIR', etcd.dataDir).replace('DECODER', join(directory, 'decoder'))} ${keys} -w ${format}`;
       for (const outIsTerminal of format === 'simple' ? [false, true] : [false]) {
         const { stdout, text, exitCode } = await run(whole, { outIsTerminal });
         expect(stdout, text).not.toBe('');
@@ -122,6 +126,21 @@ describe.skipIf(!hasRealEtcd)('Kubernetes Secrets', () => {
       }
       if (hasValues)
         expect(reveals((await run(`${whole} --show-secrets`)).stdout, WORD), whole).toBe(true);
+    }
+  });
+
+  it('are in the text of etcd-dump-logs, as in that of the real one', async () => {
+    const { stdout } = await runLine('etcd-dump-logs', [etcd.dataDir]);
+    expect(reveals(`${stdout}`, WORD)).toBe(true);
+  });
+
+  it('are hidden together with the hashes of passwords', async () => {
+    etcd.ctl(['user', 'add', 'ann:word']);
+    for (const line of ['dump-logs', 'wal grep --kind=auth_user_add']) {
+      const hashIn = async (flag: string) =>
+        /hashedPassword:"(.*?)"/.exec((await run(`${line} ${etcd.dataDir}${flag}`)).stdout)?.[1];
+      expect(await hashIn(''), line).toBe('<value removed>');
+      expect(atob((await hashIn(' --show-secrets')) ?? ''), line).toMatch(/^\$2a\$/);
     }
   });
 
