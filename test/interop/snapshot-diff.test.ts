@@ -1,6 +1,10 @@
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { Client } from '../../src/client/client.js';
+import Diff from '../../src/commands/diff.js';
 import SnapshotDiff from '../../src/commands/snapshot/diff.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
+import { type RealCluster, startRealCluster } from '../support/real-cluster.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -59,5 +63,56 @@ describe.skipIf(!hasRealEtcd)('snapshot diff', () => {
     const { stderr, exitCode } = await runCommand(SnapshotDiff, ['/nowhere/a', '/nowhere/b']);
     expect(stderr).toBe('Error: stat /nowhere/a: no such file or directory\n');
     expect(exitCode).toBe(2);
+  });
+});
+
+describe.skipIf(!hasRealEtcd)('two running members', () => {
+  const COMPARISONS = {
+    diff: (first: string, second: string) =>
+      runCommand(Diff, [`--from=${first}`, `--to=${second}`, '--summary', PATIENT_COMMAND]),
+    'snapshot diff': (first: string, second: string) => runCommand(SnapshotDiff, [first, second]),
+  };
+  let cluster: RealCluster;
+  beforeAll(async () => {
+    cluster = await startRealCluster(2);
+  });
+  afterAll(() => cluster.stop());
+
+  /** Writes a key again and again, until the test ends. */
+  function keepWriting(endpoints: string): void {
+    const client = new Client({ endpoints });
+    let isBusy = true;
+    const writing = (async () => {
+      for (let count = 0; isBusy; count++) await client.put('/status', `${count}`);
+    })();
+    onTestFinished(async () => {
+      isBusy = false;
+      await writing;
+      await client.close();
+    });
+  }
+
+  it.each(Object.entries(COMPARISONS))('of a busy cluster are equal for %s', async (_, compare) => {
+    const [first = '', second = ''] = cluster.endpoints.split(',');
+    keepWriting(first);
+    for (const [from, to] of [
+      [first, second],
+      [second, first],
+      [first, second],
+    ] as const) {
+      const { stdout, stderr, exitCode } = await compare(from, to);
+      expect([stdout, exitCode], stderr).toEqual(['0 added, 0 removed, 0 changed\n', 0]);
+    }
+  });
+
+  it('differ if one has lost the last write, although they are equal up to there', async () => {
+    const [whole, behind] = await Promise.all([startRealEtcd(), startRealEtcd()]);
+    onTestFinished(async () => void (await Promise.all([whole.stop(), behind.stop()])));
+    for (const member of [whole, behind]) member.ctl(['put', '/same', '1']);
+    whole.ctl(['put', '/lost', '1']);
+    for (const compare of Object.values(COMPARISONS)) {
+      expect((await compare(whole.endpoint, behind.endpoint)).stdout).toMatch(/^- "?\/lost/);
+      expect((await compare(behind.endpoint, whole.endpoint)).stdout).toMatch(/^\+ "?\/lost/);
+    }
   });
 });

@@ -14,6 +14,7 @@ import { diffTrouble, EXIT_DIFFERENT } from '../../cli/read/diff-exit.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { UNPACK_FLAGS } from '../../cli/sources/source-flags.js';
 import { type LiveEntry, liveEntries } from '../../tools/files/keys/live-entries.js';
+import { commonRevision } from '../../tools/read/common-revision.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
 
 const FLAGS = {
@@ -29,7 +30,7 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
   static override summary =
     'Shows which keys differ between two snapshots, data directories or servers';
   static override description =
-    'Shows which keys were added (+), removed (-) or changed (~) between two snapshots, backups, database files, data directories or running servers (of which a snapshot is fetched). A key counts as changed if its value or lease differs. Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error; and with 7 if a data directory may lack its last changes.';
+    'Shows which keys were added (+), removed (-) or changed (~) between two snapshots, backups, database files, data directories or running servers (of which a snapshot is fetched). Two members of one cluster are compared at the same revision, unless one has lost or gained writes. A key counts as changed if its value or lease differs. Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error; and with 7 if a data directory may lack its last changes.';
   static override formats = ['simple', 'json'] as const;
   static override hasNumericIds = true;
   static override usage = 'snapshot diff <before> <after>';
@@ -64,9 +65,18 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
     const equality = comparesRevisions ? 'revisions' : 'lease';
     const counts = { added: 0, removed: 0, changed: 0 };
     const states = [await stateOfSource(before), await stateOfSource(after)] as const;
+    const revision = await commonRevision(
+      { source: before, path: states[0].path },
+      { source: after, path: states[1].path },
+    );
     await this.reading('comparing', async (onProgress) => {
       const entriesOf = async (source: Source, path: string) =>
-        liveEntries(nodeFs, path, { temporary: await source.temporaryDirectory(), onProgress });
+        liveEntries(
+          nodeFs,
+          path,
+          { temporary: await source.temporaryDirectory(), onProgress },
+          revision,
+        );
       const left = await entriesOf(before, states[0].path);
       const right = await entriesOf(after, states[1].path);
       let waiting: string[] = [];
@@ -78,8 +88,7 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
         await this.write(`${waiting.join('\n')}\n`);
         waiting = [];
       }
-      waiting.push(summary(counts, asJson));
-      await this.write(`${waiting.join('\n')}\n`);
+      await this.write(`${[...waiting, summary(counts, asJson)].join('\n')}\n`);
     });
     requireNoShortfall(states.flatMap(({ shortfalls }) => shortfalls));
     return counts;

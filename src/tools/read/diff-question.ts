@@ -75,8 +75,12 @@ export function diffQuestion(
           report(each);
         return state;
       };
-      const before = await stateOf(first, options.before);
+      const earlier = await stateOf(first, options.before);
       const after = await stateOf(second, options.after);
+      const isLive =
+        [first, second].every(({ kind }) => kind === 'cluster') &&
+        [options.before, options.after].every(isPresent);
+      const before = isLive ? await inStepWith(earlier, after) : earlier;
       const counts = { added: 0, removed: 0, changed: 0 };
       for await (const batch of diffStates(before, after, options)) {
         for (const { kind } of batch) counts[kind]++;
@@ -89,6 +93,21 @@ export function diffQuestion(
       return counts;
     },
   };
+}
+
+function isPresent({ state, moment }: WantedState): boolean {
+  return state.revision === undefined && moment === undefined;
+}
+
+/**
+ * Two members of a busy cluster are asked one after the other, and so name different revisions. If the
+ * first has since passed the revision of the second, that was its present state too, and is compared.
+ * A member that has lost or gained writes is out of step, so each keeps its own revision.
+ */
+async function inStepWith(first: SourceState, { revision }: SourceState): Promise<SourceState> {
+  const { source } = first;
+  const hasPassed = first.revision < revision && revision <= (await source.revisions()).current;
+  return hasPassed ? { source, revision } : first;
 }
 
 /**

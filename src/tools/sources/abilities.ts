@@ -1,5 +1,6 @@
 import type { RangeBounds } from '../../base/range-bounds.js';
 import type { Shortfall } from '../../base/shortfall.js';
+import type { ResponseHeader } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { Lineage, Restore } from './lineage.js';
 import type {
@@ -43,6 +44,8 @@ export interface DatabaseState {
   /** Changes with each write, compaction and defragmentation. */
   readonly stamp: string;
   readonly bytes?: number | undefined;
+  /** Only of a running member. */
+  readonly header?: ResponseHeader | undefined;
 }
 
 /**

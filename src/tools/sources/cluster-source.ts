@@ -165,7 +165,7 @@ export class ClusterSource implements CountingSource, RunningSource {
     const status = await this.#client.maintenance.status(this.#callOptions());
     const { header, raftAppliedIndex, dbSize, dbSizeInUse } = status;
     const stamp = [header?.revision, raftAppliedIndex, dbSize, dbSizeInUse].join();
-    return { stamp, bytes: Number(dbSize) };
+    return { stamp, bytes: Number(dbSize), header };
   }
 
   async leaseSeconds(ID: bigint): Promise<number | undefined> {
