@@ -176,6 +176,17 @@ it('del --save-to writes what it deletes, and import brings it back', async () =
   expect(stdout).toBe('2\n');
   expect(stderr).toContain(`etcdkit import ${path} `);
   expect((await run(deletion)).stderr).toBe(`Error: ${path} exists already\n`);
+  const lines = (await readFile(path, 'utf8')).split(/(?<=\n)/);
+  const tryOut = async (part: readonly string[]) => {
+    await writeFile(`${path}.part`, part.join(''));
+    return run(['import', `${path}.part`, '--dry-run']);
+  };
+  const cut = { stderr: expect.stringContaining('the file is cut off'), exitCode: 3 };
+  for (const count of [1, 2, 3]) expect(await tryOut(lines.slice(0, count))).toMatchObject(cut);
+  expect(await tryOut([...lines.slice(0, 2), ...lines])).toMatchObject(cut);
+  // Keys that somebody has chosen, with or without the lines around them.
+  for (const chosen of [lines.slice(1, 2), lines.toSpliced(1, 1)])
+    expect((await tryOut(chosen)).stdout).toBe('1 key would be written\n');
   expect((await run(['import', path, '--dry-run'])).stdout).toBe('2 keys would be written\n');
   expect((await run(['import', path])).stdout).toBe('2 keys written\n');
   expect((await run(['import', path])).stdout).toBe('0 keys written\nalready as wanted: 2 keys\n');

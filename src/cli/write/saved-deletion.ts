@@ -13,7 +13,7 @@ import { LastingState } from '../../tools/sources/lasting-state.js';
 import type { SourceRange } from '../../tools/sources/source.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
-import { encodeRecord } from '../output/key-records.js';
+import { encodeRecord, recordText } from '../output/key-records.js';
 
 /**
  * Maximum number of attempts to save and delete. An attempt fails if a key changes between the two
@@ -63,7 +63,10 @@ export async function deleteSaved(
   throw new CommandFailure(ExitCode.Error, message);
 }
 
-/** Writes all keys of a range to `file`. Returns the revision at which the keys were read. */
+/**
+ * Writes all keys of a range to `file`, between a header and a summary, by which `import` notices a
+ * copy that is cut off. Returns the revision at which the keys were read.
+ */
 async function save(
   file: WholeFile,
   source: ClusterSource,
@@ -71,7 +74,13 @@ async function save(
 ): Promise<number> {
   // A loss does no harm: a key that has changed fails the comparison, and a deleted one needs no copy.
   const state = new LastingState(source, { range: { key, rangeEnd } });
-  for await (const { keyValues } of state.pages())
+  let keys = 0;
+  await file.write([Buffer.from(recordText({ header: { ends_with: 'summary' } }, 'jsonl'))]);
+  for await (const { keyValues } of state.pages()) {
     await file.write(keyValues.map((each) => Buffer.from(`${encodeRecord(each)}\n`)));
-  return state.revision;
+    keys += keyValues.length;
+  }
+  const { revision } = state;
+  await file.write([Buffer.from(recordText({ summary: { keys, revision } }, 'jsonl'))]);
+  return revision;
 }

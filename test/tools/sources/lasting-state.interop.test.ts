@@ -134,7 +134,7 @@ describeReleases('a read that a compaction interrupts', ['main'], (release) => {
     compactAfterPages(change);
     const { exitCode, stderr } = await run('del', '/a/', '--prefix', `--save-to=${path}`);
     expect([exitCode, await count('/a/')], stderr).toEqual([0, 0]);
-    const records = readFileSync(path, 'utf8').trim().split('\n');
+    const records = readFileSync(path, 'utf8').trim().split('\n').slice(1, -1);
     expect([records.length, JSON.parse(records.at(-1) ?? '').value]).toEqual([saved, last]);
   });
 });

@@ -48,6 +48,25 @@ it.each([
   expect(await faultOf(file.replace('"here"', mistake))).toMatch(new RegExp(`^line ${line}: `));
 });
 
+it.each([
+  ['a map of YAML', '/a: one\n/b: tw'],
+  ['a record of YAML', '- key: /a\n  value: tw'],
+  ['a block of YAML', '/a: |\n  tw'],
+  ['a table', 'key,value\n/a,tw'],
+  ['JSON lines', '{"key":"/a","value":"one"}\n'],
+])('refuses zeros in %s', async (_, start) => {
+  for (const end of ['', 'o\n'])
+    expect(await faultOf(`${start}\0\0\0${end}`)).toMatch(/^line 2: it has zero bytes/);
+});
+
+it.each(['/a: "\\0"\n', '{"/a":"\\u0000"}', 'key,value,value_encoding\n/a,AA==,base64\n'])(
+  'reads the encoded zero in %j',
+  async (text) => {
+    const [write] = (await Array.fromAsync(readRecords(Readable.from([text])))).flat();
+    expect(write?.content?.value).toEqual(Buffer.of(0));
+  },
+);
+
 it('refuses a record whose long lease id follows too many levels, and does not drop the lease', async () => {
   const deep = '['.repeat(2000) + ']'.repeat(2000);
   const record = `{"key":"/a","value":"b c","more":${deep},"lease":7587869753412345678}`;

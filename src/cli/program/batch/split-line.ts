@@ -81,6 +81,9 @@ const PLAIN = /[^ \t\r\n\\'"$]+|\$/y;
  * @throws LineError
  */
 export function splitLine(text: string): string[] {
+  // A crash or an interrupted copy leaves zeros in place of data.
+  if (text.includes('\0'))
+    throw new LineError("it has zero bytes, so it seems to be damaged; write one as $'\\x00'");
   const line = text.replace(/\r$/, '');
   const words: string[] = [];
   const bareWords: string[] = [];

@@ -19,7 +19,7 @@ export async function* readRecords(
   chunks: AsyncIterable<Buffer | string>,
   options: RecordOptions = {},
 ): AsyncGenerator<RecordWrite[]> {
-  const stream = decodeTextStream(withoutDatabases(chunks));
+  const stream = withoutZeros(decodeTextStream(withoutDatabases(chunks)));
   try {
     let head = '';
     while (head.length < HEAD_LENGTH) {
@@ -76,6 +76,26 @@ function refuseWrapping(head: string): void {
   const heading = lines.findIndex((line) => HEADING.test(line));
   if (heading > first && !/: |^[#-]/.test(lines[heading] ?? '') && !/\bkey\b/i.test(start)) {
     throw refusal(`a table begins with its heading; remove what is above line ${heading + 1}`);
+  }
+}
+
+/**
+ * Passes the text on, but refuses zero bytes. A crash or an interrupted copy leaves them in place of
+ * data, and the parsers of YAML and CSV would take them for a part of a value.
+ */
+async function* withoutZeros(chunks: AsyncIterable<string>): AsyncGenerator<string> {
+  let line = 1;
+  for await (const chunk of chunks) {
+    const zero = chunk.indexOf('\0');
+    const end = zero < 0 ? chunk.length : zero;
+    for (let at = chunk.indexOf('\n'); at >= 0 && at < end; at = chunk.indexOf('\n', at + 1))
+      line++;
+    if (zero >= 0) {
+      throw new RecordError(
+        `line ${line}: it has zero bytes, so the file seems to be damaged; a binary value must be encoded, such as in base64`,
+      );
+    }
+    yield chunk;
   }
 }
 

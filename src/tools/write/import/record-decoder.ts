@@ -50,6 +50,8 @@ const NO_KEY = 'it has no "key" that is a string';
 const CHOOSE_ENCODING = 'say which it is with --encoding text or --encoding base64';
 const KEYS_ONLY =
   'as in the output of "get --keys-only"; if the values are empty, set --empty-values';
+const CUT_DELETION =
+  'the keys of "del --save-to" do not end with its summary, so the file is cut off; to import only these keys, remove the line with "header" above them';
 export const COUNT_ONLY = 'it has a count but no keys, as the output of "get --count-only"';
 
 /**
@@ -58,14 +60,15 @@ export const COUNT_ONLY = 'it has a count but no keys, as the output of "get --c
  * - a response in etcd's JSON, or one item of its `kvs`, with keys and values in base64;
  * - a plain map of keys to values;
  * - an entry of Consul, with the value in base64;
- * - a difference that `diff` printed.
+ * - a difference that `diff` printed;
+ * - the header and the summary around the keys of `del --save-to`, which write nothing.
  *
  * The readers of JSON, YAML and CSV all pass their records to this class. A single record often
  * does not show whether it is text or base64, or whether its value is empty or was not exported.
  * So the decoder counts the evidence of all records, and {@link end} refuses an ambiguous file.
  */
 export class RecordDecoder {
-  /** Whether the file has the summary of `diff` or the header of `get`, and so may have no keys. */
+  /** Whether the file has a summary or the header of `get`, and so may have no keys. */
   isWholeAnswer = false;
   readonly #options: RecordOptions;
   /**
@@ -91,6 +94,8 @@ export class RecordDecoder {
   #consulFlags = 0;
   /** Whether the last difference has not been followed by the summary with which `diff` ends. */
   #lacksSummary = false;
+  /** Whether a header has announced a summary that has not come yet. */
+  #awaitsSummary = false;
   /** Counts the keys that {@link decodeItem} has got for the response that is being read. */
   #items = { all: 0, withValue: 0 };
   /** Number of objects in the file that are not plain maps. */
@@ -113,6 +118,12 @@ export class RecordDecoder {
     refuseHiddenRecord(record);
     if (isPlainMap(record)) return this.#map(record);
     this.#records++;
+    if (isPlainObject(record.header) && record.header.ends_with === 'summary') {
+      // Files may be joined, and the next one must not hide the cut of an earlier one.
+      if (this.#awaitsSummary) throw new RecordError(CUT_DELETION);
+      this.#awaitsSummary = true;
+      return [];
+    }
     if ('header' in record || 'kvs' in record) return this.#response(record);
     if ('Key' in record && 'Flags' in record) {
       return [this.#consulEntry(record.Key, record.Value, record.Flags)];
@@ -120,7 +131,7 @@ export class RecordDecoder {
     if (typeof record.key !== 'string') {
       if ('count' in record) throw new RecordError(COUNT_ONLY);
       if (!('summary' in record)) throw new RecordError(NO_KEY);
-      this.#lacksSummary = false;
+      this.#lacksSummary = this.#awaitsSummary = false;
       this.isWholeAnswer = true;
       return [];
     }
@@ -182,6 +193,7 @@ export class RecordDecoder {
         `it has the form of etcd's JSON, but only some keys and values are base64; ${CHOOSE_ENCODING}`,
       );
     }
+    if (this.#awaitsSummary) throw new RecordError(CUT_DELETION);
     if (this.#lacksSummary) {
       throw new RecordError(
         'the differences do not end with the summary of diff, so some may be missing; if you have chosen some of them, keep its last line',

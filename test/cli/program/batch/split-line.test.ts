@@ -68,6 +68,11 @@ describe('splitLine', () => {
     expect(splitLine(`${line}\r`)).toEqual(printed.split('\0').slice(0, -1));
   });
 
+  it('refuses the zeros that a crash leaves, but not an escaped one', () => {
+    expect(() => splitLine('put /a hal\0\0')).toThrow('zero bytes');
+    expect(splitLine(String.raw`put /a $'\x00'`)).toEqual(['put', '/a', '\0']);
+  });
+
   it('reads the shell words that the program itself prints', () => {
     for (const bytes of ['plain', "it's", 'two words', 'a\nb\t\x01', 'é', '\\', '#', '$x']) {
       expect(splitLine(`put ${shellWord(bytes)}`)).toEqual(['put', bytes]);
