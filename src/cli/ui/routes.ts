@@ -63,9 +63,9 @@ export function routesOf(options: RouteOptions): Routes {
     changes: (query, signal) => changes.list(query, signal),
     change: (query, signal) => changes.detail(query, signal),
     history: (query, signal) => changes.ofKey(query, signal),
-    point: async ({ at = '' }, signal) => {
+    point: async ({ at = '', until }, signal) => {
       await source.awaitTimes(signal);
-      return source.point(at);
+      return until === undefined ? source.point(at) : source.endOfPeriod(until);
     },
     level: (query, signal) => level(source, query, signal),
     deleted: (query, signal) => deletedKeys(source, query, signal),

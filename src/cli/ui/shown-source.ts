@@ -26,8 +26,9 @@ import {
   narrowed,
   type TimeBounds,
 } from '../../tools/sources/time/chronology.js';
-import { isMoment, parseMoment } from '../../tools/sources/time/moment.js';
+import { isMoment, type Moment, parseMoment } from '../../tools/sources/time/moment.js';
 import { readChronology } from '../../tools/sources/time/read-chronology.js';
+import { chosenStateOf } from '../../tools/sources/time/time-report.js';
 import { ChangeIndex } from './change-index.js';
 import type { Point, Span, Time } from './page/api.js';
 import type { Query } from './page/query.js';
@@ -109,6 +110,7 @@ export class ShownSource {
   timelineFlags: readonly string[] = [];
   readonly #reopen: ShownSourceOptions['reopen'];
   #current = 0;
+  #compacted = 0;
   #isReplaced = false;
   #connections = 0;
   /** When the revisions were last read. Undefined after a failure. */
@@ -172,7 +174,9 @@ export class ShownSource {
     const gaps = JSON.stringify(revisions.gaps ?? []);
     if (gaps !== this.#gaps) this.index.forget();
     this.index.forgetUpTo(revisions.compacted);
-    [this.#current, this.#gaps] = [revisions.current, gaps];
+    // A read has opened backups or a log, whose revisions have no times yet.
+    if (revisions.compacted < this.#compacted) this.#times = undefined;
+    [this.#current, this.#compacted, this.#gaps] = [revisions.current, revisions.compacted, gaps];
     return revisions;
   }
 
@@ -233,9 +237,7 @@ export class ShownSource {
       return known;
     await this.keys.extend(revision);
     this.#revisions = undefined;
-    const extended = await this.revisions();
-    if (extended.compacted < known.compacted) this.#times = undefined;
-    return extended;
+    return this.revisions();
   }
 
   /**
@@ -347,12 +349,37 @@ export class ShownSource {
     throw new ToolError('invalid-argument', 'this key is outside of --prefix');
   }
 
-  /** Returns the revision that a number or a time stands for. */
+  /** Returns the state that a number or a time stands for. A time is judged as by `get --time`. */
   async point(text: string): Promise<Point> {
-    await this.revisions();
+    if (/^\d+$/.test(text)) return this.#pointOf(Number(text), Number(text));
+    let latest = 0;
+    const { revision } = await chosenStateOf(
+      this.keys,
+      { state: {}, moment: await this.#momentOf(text) },
+      {
+        decoding: this.decoding,
+        // The page goes on to show other states.
+        readsLater: true,
+        onEstimate: ({ high }) => {
+          latest = high;
+        },
+      },
+    );
+    // That may have opened backups, and met newer revisions.
+    this.#revisions = undefined;
+    return this.#pointOf(revision, Math.max(revision, latest));
+  }
+
+  /** Like {@link point}, for the end of a period, which may be a rough estimate. */
+  async endOfPeriod(text: string): Promise<Point> {
     const { low, high, millis } = await this.#revisionsAt(text);
-    const revisions = await this.reach(low);
+    await this.reach(low);
     if (millis !== undefined && isJoined(this.keys)) await this.keys.requireNotDropped(millis, low);
+    return this.#pointOf(low, high);
+  }
+
+  async #pointOf(low: number, high: number): Promise<Point> {
+    const revisions = await this.reach(low);
     const { current, compacted } = revisions;
     const gap = gapAround(revisions, low);
     if (gap !== undefined) throw new GapError(low, gap);
@@ -389,19 +416,25 @@ export class ShownSource {
     text: string,
   ): Promise<{ readonly low: number; readonly high: number; readonly millis?: number }> {
     if (/^\d+$/.test(text)) return { low: Number(text), high: Number(text) };
-    const now = nodeClock.wallMillis();
-    const typed = keyBytes(text).toString();
-    await this.readTimes();
-    // The error for an invalid time suggests valid ones, which would be refused next.
-    if (this.hasTimes === false && !isMoment(typed)) throw this.#noTimes();
-    const { millis, ageMillis } = parseMoment(typed, 'time', now);
-    if (millis > now) throw new ToolError('invalid-argument', 'this time is in the future');
+    const { millis, ageMillis } = await this.#momentOf(text);
+    if (millis > nodeClock.wallMillis())
+      throw new ToolError('invalid-argument', 'this time is in the future');
     // The times of revisions come from the cluster's clock, so an age such as `2h` is counted back
     // from the present time on that clock, and not on this machine's.
     const offset = ageMillis === undefined ? 0 : this.#clockOffset;
     const chronology = await this.#chronologyNear(millis + offset);
     if (chronology?.evidence.length) return { ...chronology.revisionsAt(millis + offset), millis };
     throw this.#noTimes();
+  }
+
+  async #momentOf(text: string): Promise<Moment> {
+    const now = nodeClock.wallMillis();
+    const typed = keyBytes(text).toString();
+    await this.revisions();
+    await this.readTimes();
+    // The error for an invalid time suggests valid ones, which would be refused next.
+    if (this.hasTimes === false && !isMoment(typed)) throw this.#noTimes();
+    return parseMoment(typed, 'time', now);
   }
 
   #noTimes(): ToolError {

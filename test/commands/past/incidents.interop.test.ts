@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { compare, operation } from '../../../src/client/transactions.js';
 import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
+import { uiForTest } from '../../support/ui.js';
 import { PERSON } from '../actions/support.js';
 import { backedUp } from '../sources/support.js';
 import { output, undoOf } from '../time/support.js';
@@ -96,6 +97,27 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
     expect(await value('/registry/configmaps/shop/hours')).toContain('later');
     await output(bare(`${undoOf(done)} --yes --settle=0s`));
     expect(await value(PRICES)).toContain('bad');
+  });
+
+  it('the page refuses the times that get refuses', async () => {
+    const { cluster, run, map, beats } = await start();
+    const between = (time: string) => new Date(Date.parse(time) + 5000).toISOString();
+    const compacted = between(await beats(2));
+    await map('prices', 'later');
+    await cluster.compact();
+    const kept = between(await beats(3));
+    await beats(2);
+    const ui = await uiForTest(cluster.endpoints);
+    const { stderr } = await run(`get ${PRICES} --time=${compacted}`);
+    const refusal = /the keys of .* are compacted/.exec(stderr)?.[0] ?? 'no refusal by get';
+    await expect(ui.ask('point', { at: compacted })).rejects.toThrow(refusal);
+    const { revision } = await ui.ask('point', { at: kept });
+    expect((await ui.ask('value', { key: PRICES, rev: `${revision}` })).value?.text).toContain(
+      'later',
+    );
+    expect(await output(run(`get ${PRICES} --time=${kept}`))).toContain('later');
+    // The changes of an incident are listed as far as they are left.
+    expect((await ui.ask('point', { until: compacted })).latest).toBeLessThan(revision);
   });
 
   it('a change between two backups is shown, and is taken back with its gap', async () => {

@@ -138,7 +138,11 @@ function ChangesDuring({
   readonly incident: ShownIncident;
   readonly prefix: string;
 }) {
-  const last = useAnswer('point', { at: new Date(incident.end).toISOString() }, { isPast: true });
+  const last = useAnswer(
+    'point',
+    { until: new Date(incident.end).toISOString() },
+    { isPast: true },
+  );
   const period = last.data && {
     from: new Date(incident.start - LEAD_MILLIS).toISOString(),
     to: String(last.data.latest),
