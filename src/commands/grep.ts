@@ -55,7 +55,7 @@ type Values = FlagValues<typeof FLAGS>;
 export default class Grep extends SourceCommand<typeof FLAGS> {
   static override summary = 'Searches keys and values for a pattern';
   static override description =
-    'Prints each key that matches a JavaScript regular expression, and each matching line of a value as "KEY: LINE", at most 20 for a value. A Kubernetes object is searched as one line for each field, such as "spec.replicas: 3". For a match in the contents of a Secret, only its key is printed. Reads the cluster, or the sources of --from. With --history, a version is printed as KEY@REVISION, and all backups of a directory or bucket are read. Exits like grep: 0 if something matches, 1 if nothing does, 2 after an error; and with 7 if some values or versions could not be searched.';
+    'Prints each key that matches a JavaScript regular expression, and each matching line of a value as "KEY: LINE", at most 20 for a value. A Kubernetes object is searched as one line for each field, such as "spec.replicas: 3". Text that JSON has escaped is found too. For a match in the contents of a Secret, only its key is printed. Reads the cluster, or the sources of --from. With --history, a version is printed as KEY@REVISION, and all backups of a directory or bucket are read. Exits like grep: 0 if something matches, 1 if nothing does, 2 after an error; and with 7 if some values or versions could not be searched.';
   static override knownAs = [
     'find|search|rg|locate',
     'grep TEXT -r|-R|--recursive [-n] => TEXT',

@@ -56,6 +56,37 @@ describe('grep', () => {
     expect(await grep('host', '--prefix=b')).toEqual({ stdout: '', stderr: '', exitCode: 1 });
   });
 
+  it('finds text that JSON has escaped, and prints the line without the escapes', async () => {
+    const php = '{"url":"https:\\/\\/old.example"}';
+    const { grep } = await cluster({
+      go: '{\n"dsn":"ssl=on\\u0026pool=5"}',
+      python: '["m\\u00fcnchen \\ud83d\\ude00", "say \\"hi\\""]',
+      php,
+      inner: JSON.stringify({ config: php }),
+      object: JSON.stringify({ apiVersion: 'v1', kind: 'ConfigMap', data: { file: php } }),
+      '/registry/secrets/a/b': JSON.stringify({
+        apiVersion: 'v1',
+        kind: 'Secret',
+        data: { file: btoa(php) },
+      }),
+      plain: 'sed s/https:\\/\\/old// C:\\new',
+    });
+    expect(records((await grep('-F', 'on&pool', '-w=jsonl')).stdout)).toMatchObject([
+      { key: 'go', lines: [{ number: 2, text: '"dsn":"ssl=on&pool=5"}' }] },
+    ]);
+    for (const text of ['MÜNCHEN 😀', 'say "hi"', 'm\\u00fc'])
+      expect((await grep('-iFl', text)).stdout, text).toBe('python\n');
+    expect((await grep('-F', 'https://old', '--history')).stdout.replace(/@\d+/g, '')).toBe(
+      [
+        'php: {"url":"https://old.example"}',
+        'inner: {"config":"{"url":"https://old.example"}"}',
+        'object: data.file: {"url":"https://old.example"}',
+        '/registry/secrets/a/b\n',
+      ].join('\n'),
+    );
+    expect((await grep('^ew')).exitCode).toBe(1);
+  });
+
   it('finds deleted keys and the versions that a compaction has left', async () => {
     const { grep, change, compact } = await cluster({ a: 'old 1', b: 'old 2' });
     await change('a=old 3');

@@ -2,9 +2,13 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
+import { operation } from '../../src/client/transactions.js';
+import DumpLogs from '../../src/commands/dump-logs.js';
 import WalGrep from '../../src/commands/wal/grep.js';
 import WalStat from '../../src/commands/wal/stat.js';
 import type { TestEtcd } from '../../src/testing.js';
+import { describeReleases } from '../support/describe-releases.js';
+import { type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { runCommand } from '../support/run-command.js';
 import { startEtcd } from '../support/start-etcd.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -118,6 +122,47 @@ describe('the log of a running member', () => {
     const text = await runCommand(WalStat, [directory, '--separator=1']);
     expect(text.stdout).not.toContain('\u001b');
     expect(text.stdout).toMatch(/total │ +4 │ +1 │/);
+  });
+});
+
+describeReleases('the writes in transactions of a real etcd', ['main'], (release) => {
+  let etcd: RealEtcd;
+  beforeAll(async () => {
+    etcd = await startRealEtcd({ release });
+    const client = new Client({ endpoints: etcd.endpoint });
+    const put = (key: string, value: string) => operation.put({ key, value });
+    const del = (key: string) => operation.deleteRange({ key });
+    await client.kv.txn({
+      success: [put('/db', '{"url":"http:\\/\\/m\\u00fcnchen"}'), del('/old')],
+    });
+    await client.kv.txn({
+      success: [operation.txn({ success: [del('/db'), put('/new', 'a\\/b')] })],
+    });
+    await client.put('/plain', '["say \\"hi\\""]');
+    await client.close();
+  });
+  afterAll(() => etcd.stop());
+
+  it.each([
+    ['--kind=put', [2, 3, 4]],
+    ['--kind=delete_range', [2, 3]],
+    ['--kind=put --key=/db', [2]],
+    ['--kind=delete_range --key=/db', [3]],
+    ['--kind=delete_range --key=/plain', []],
+    ['--kind=txn --key=/db', [2, 3]],
+    ['--kind=compaction --key=/db', []],
+    ['--value=http://münchen', [2]],
+    ['--value="hi"', [4]],
+    ['--value=a/b', []],
+  ])('are found by wal grep %s', async (flags, revisions) => {
+    const { stdout } = await runCommand(WalGrep, [etcd.dataDir, ...flags.split(' '), '-w=json']);
+    const entries = stdout.split('\n').slice(0, -1);
+    expect(entries.map((line) => JSON.parse(line).revision)).toEqual(revisions);
+  });
+
+  it('stay transactions for dump-logs --entry-type', async () => {
+    const { stdout } = await runCommand(DumpLogs, [etcd.dataDir, '--entry-type=IRRPut']);
+    expect(stdout.match(/key:"[^"]*"/g)).toEqual(['key:"/plain"']);
   });
 });
 

@@ -19,7 +19,7 @@ export const SEARCH_FLAGS = {
   kind: valueFlag(
     'string',
     '',
-    `entries of these kinds, such as put,txn: ${SEARCH_KINDS.join(', ')}`,
+    `entries of these kinds, where put and delete_range include those in transactions: ${SEARCH_KINDS.join(', ')}`,
   ),
 };
 

@@ -87,7 +87,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override usage = 'wal grep [options] [key] --from <data dir, WAL dir or file>';
   static override examples = [
     '<%= config.bin %> wal grep /app/config --from default.etcd',
-    '<%= config.bin %> wal grep /app/ --prefix --from default.etcd --kind delete_range,txn --user alice',
+    '<%= config.bin %> wal grep /app/ --prefix --from default.etcd --kind delete_range --user alice',
     '<%= config.bin %> wal grep --from default.etcd --value db.example.com --only-matching',
     '<%= config.bin %> wal grep --from default.etcd --since 14:00 --until 14:05',
     '<%= config.bin %> wal grep /app/config --from default.etcd --from /backups --since 1h',

@@ -10,7 +10,7 @@ import { requiredLiterals } from './pattern-literals.js';
  * Rules out keys and values by their stored bytes, because decoding takes most of a search's time. It
  * lets pass whatever `search-keys.ts` might match or count as not searched.
  *
- * A key or a plain value must contain the pattern's literals. A Kubernetes object is searched as lines
+ * A key or a plain value must contain the pattern's literals, or have an escape of JSON. A Kubernetes object is searched as lines
  * such as `spec.ports[0].name: web`, which are not stored. But a *word*, a part of a literal without the
  * punctuation of these lines, lies within one name or value. That is copied from the bytes, unless the
  * decoder makes it up: a number, a name from the schema, base64, or what an escape stands for.
@@ -25,7 +25,9 @@ const NUMERIC = /^[-+\deTZhmns]*$/i;
 const KEYWORDS = 'true false null';
 /** Captures all but the last character, whose bits may include the padding. */
 const BASE64_WORD = /^(?:([a-z\d+/]*)[a-z\d+/])?=*$/i;
-/** An escape that stands for a character of a word, or a sign of fields that are stored in base64. */
+/** An escape that stands for a character of a word. */
+const WORD_ESCAPE = /\\u00[2-7]|\\\//;
+/** Such an escape, or a sign of fields that are stored in base64. */
 const OPAQUE_JSON = /\\u00[2-7]|\\\/|Secret|binaryData/;
 /** Protobuf can hold JSON: in a field, or as the whole object. */
 const OPAQUE_PROTOBUF = /\\u00[2-7]|\\\/|application\/json/;
@@ -96,8 +98,10 @@ export function searchFilter(
     const text = value.toString('latin1');
     if (keepsSecrets && (isSecretKey(key) || text.includes('Secret'))) return true;
     if (text.startsWith('{')) return inJson(text, value) || OPAQUE_JSON.test(text);
-    if (!text.startsWith(PROTOBUF))
-      return text.startsWith(ENCRYPTED) || text.startsWith(CBOR) || inPlain(text, value);
+    if (!text.startsWith(PROTOBUF)) {
+      if (text.startsWith(ENCRYPTED) || text.startsWith(CBOR) || inPlain(text, value)) return true;
+      return text.includes('\\') && (inJson(text, value) || WORD_ESCAPE.test(text));
+    }
     inProtobuf ??= anyOf(
       wordsOutside(`${KEYWORDS} kind apiVersion ${fieldNames()}`),
       containsOrEncodes,

@@ -1,7 +1,7 @@
 /**
  * Searches keys and values for a pattern, for `grep` and the web page of `ui`. A Kubernetes object
  * is searched as one line for each field, such as `spec.replicas: 3`, because its stored form is
- * binary.
+ * binary. A line with escapes of JSON is also searched as the text that they stand for.
  */
 
 import { setImmediate } from 'node:timers/promises';
@@ -15,6 +15,7 @@ import {
   decodeValue,
   isSecret,
 } from '../decoding/decode-value.js';
+import { unescapedForms } from '../decoding/json-escapes.js';
 import { shownContent } from '../decoding/secret-value.js';
 import { reachBack } from '../sources/gaps.js';
 import { LastingState } from '../sources/lasting-state.js';
@@ -146,7 +147,10 @@ export async function* searchKeys(
       if (layoutOf !== undefined) {
         // Laying out is slow, so it is done for few values, and outside of the pattern's time limit.
         const others = texts.map(([each, text], at) => {
-          const isLeft = !matches[at] && text !== undefined && mayMatchInLayout(text.shown);
+          const isLeft =
+            !matches[at] &&
+            text !== undefined &&
+            (mayMatchInLayout(text.shown) || unescapedForms(text.shown).some(mayMatchInLayout));
           const shown = isLeft ? layoutOf(each) : undefined;
           return [each, shown === undefined ? undefined : { shown }] as const;
         });
@@ -282,8 +286,7 @@ function shownMatches(
   { shown, whole }: ValueText,
 ): ReturnType<typeof matchedLines> {
   if (whole === undefined) return matchedLines(pattern, shown);
-  pattern.lastIndex = 0;
-  if (!pattern.test(whole)) return undefined;
+  if (matchedLines(pattern, whole) === undefined) return undefined;
   return matchedLines(pattern, shown) ?? { lines: [], moreLines: 0 };
 }
 
@@ -291,23 +294,34 @@ function matchedLines(
   pattern: RegExp,
   text: string,
 ): Pick<SearchMatch, 'lines' | 'moreLines'> | undefined {
+  const found = [...linesWith(pattern, text)];
+  if (text.includes('\\')) {
+    const matched = new Set(found.map(({ number }) => number));
+    for (const [at, line] of text.split('\n').entries()) {
+      if (!line.includes('\\') || matched.has(at + 1)) continue;
+      const [first] = unescapedForms(line).flatMap((form) => linesWith(pattern, form));
+      if (first !== undefined) found.push({ ...first, number: at + 1 });
+    }
+    found.sort((a, b) => a.number - b.number);
+  }
+  if (found.length === 0) return undefined;
+  return { lines: found.slice(0, MAX_LINES), moreLines: Math.max(0, found.length - MAX_LINES) };
+}
+
+/** Yields the lines in which a match begins. */
+function* linesWith(pattern: RegExp, text: string): Generator<MatchedLine> {
   pattern.lastIndex = 0;
   let match = pattern.exec(text);
-  if (match === null) return undefined;
-  const lines: MatchedLine[] = [];
-  let [number, start, moreLines] = [1, 0, 0];
+  let [number, start] = [1, 0];
   while (match !== null) {
     let end = text.indexOf('\n', start);
     for (; end >= 0 && end < match.index; end = text.indexOf('\n', start), number++)
       start = end + 1;
     if (end < 0) end = text.length;
-    if (lines.length < MAX_LINES) {
-      lines.push({ number, text: excerpt(text.slice(start, end), match.index - start) });
-    } else moreLines++;
+    yield { number, text: excerpt(text.slice(start, end), match.index - start) };
     pattern.lastIndex = end + 1;
     match = end + 1 < text.length ? pattern.exec(text) : null;
   }
-  return { lines, moreLines };
 }
 
 function excerpt(line: string, index: number): string {

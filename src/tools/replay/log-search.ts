@@ -6,7 +6,7 @@ import type { Bounds, Outcome } from '../../member/replay/outcomes/outcome.js';
 import type { LogEntry } from '../../storage/offline/log-reader.js';
 import type { OutcomeKind } from '../../storage/offline/outcome-kinds.js';
 import { decodeEntryContent, type EntryContent, type EntryFilter } from '../wal/decode-entry.js';
-import { type EntrySearch, entryKindOf, searchFilter, writeFilter } from '../wal/entry-search.js';
+import { type EntrySearch, entryKindOf, keysFilter, searchFilter } from '../wal/entry-search.js';
 import { type LogLimits, limitsOfHistory } from '../wal/log-limits.js';
 import { deletedKey, type WrittenKeys } from '../wal/written-keys.js';
 import type { LeaseEnds } from './outcomes/lease-ends.js';
@@ -91,7 +91,7 @@ class LogSearch {
     this.#log = log;
     this.#query = query;
     this.#options = options;
-    this.#isWantedKey = search.value === undefined ? writeFilter(search) : undefined;
+    this.#isWantedKey = search.value === undefined ? keysFilter(search) : undefined;
     this.#writesWantedKey = searchFilter({ keys: search.keys, objects: search.objects, kinds: [] });
     this.#isMatch = searchFilter(search);
     this.#isWantedLeaseEnd = searchFilter({ kinds: search.kinds, user: search.user });

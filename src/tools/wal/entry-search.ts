@@ -5,6 +5,7 @@ import {
   messageOf,
 } from '../../protocol/proto/text/message-schema.js';
 import { INTERNAL_RAFT_REQUEST } from '../../protocol/proto/text/request-schemas.js';
+import { containsText } from '../decoding/json-escapes.js';
 import type { ObjectSelector } from '../decoding/object-selector.js';
 import type { EntryContent, EntryFilter } from './decode-entry.js';
 import { v2KeysOf, v2KindOf, v2RequestOf, v2WriteOf } from './v2-requests.js';
@@ -51,30 +52,37 @@ export function entryKindOf(content: EntryContent): string {
 
 /**
  * What `wal grep` or `wal follow` looks for in a log. An entry must match all criteria. In a
- * transaction, one and the same write must match `keys`, `objects` and `value`.
+ * transaction, one and the same write must match `keys`, `objects`, `value` and `kinds`.
  */
 export interface EntrySearch {
   /** Matches entries that write a key in this range. An undefined `end` means no upper bound. */
   readonly keys?: { readonly key: Buffer; readonly end: Buffer | undefined } | undefined;
   /** Matches entries that write one of these Kubernetes objects. */
   readonly objects?: ObjectSelector | undefined;
-  /** Matches entries that put a value which contains these bytes. */
+  /** Matches entries that put a value which contains these bytes, also in JSON's escapes. */
   readonly value?: Buffer | undefined;
   /** The user who sent the request, or who logs in with it. */
   readonly user?: string | undefined;
-  /** A subset of {@link SEARCH_KINDS}. An empty list matches all kinds. */
+  /**
+   * A subset of {@link SEARCH_KINDS}. An empty list matches all kinds. `put` and `delete_range` also
+   * match such an operation in a transaction.
+   */
   readonly kinds: readonly string[];
 }
 
 /** Returns a function that tells whether a decoded entry matches a search. */
 export function searchFilter(search: EntrySearch): EntryFilter {
   const { user, kinds } = search;
-  const isWantedWrite = writeFilter(search);
+  const isWantedWrite = keysFilter(search);
+  const isWantedOperation = operationFilter(search);
   return (content) => {
-    const isAnyV2 = kinds.includes(ANY_V2_REQUEST) && v2RequestOf(content) !== undefined;
-    if (kinds.length > 0 && !isAnyV2 && !kinds.includes(entryKindOf(content))) return false;
     const request = content.kind === 'request' ? content.request : undefined;
     if (user !== undefined && (request === undefined || userOf(request) !== user)) return false;
+    const isAnyV2 = kinds.includes(ANY_V2_REQUEST) && v2RequestOf(content) !== undefined;
+    if (kinds.length > 0 && !isAnyV2 && !kinds.includes(entryKindOf(content))) {
+      if (request === undefined || isWantedOperation === undefined) return false;
+      return writtenKeys(request).some(isWantedOperation);
+    }
     if (isWantedWrite === undefined) return true;
     const v2Write = v2WriteOf(content);
     if (v2Write !== undefined) return v2KeysOf(v2Write).some(isWantedWrite);
@@ -82,17 +90,37 @@ export function searchFilter(search: EntrySearch): EntryFilter {
   };
 }
 
+type WriteFilter = (write: WrittenKeys) => boolean;
+
 /**
- * Returns a function that tells whether one put or deletion matches a search, or undefined if the
- * search names no keys, objects or value.
+ * Returns a function that tells which puts and deletions of a matching entry were searched for, or
+ * undefined if the search makes no difference between them.
  */
-export function writeFilter(search: EntrySearch): ((write: WrittenKeys) => boolean) | undefined {
+export function writeFilter(search: EntrySearch): WriteFilter | undefined {
+  const wantsWholeTransactions = search.kinds.includes('txn');
+  return (wantsWholeTransactions ? undefined : operationFilter(search)) ?? keysFilter(search);
+}
+
+/** Like {@link keysFilter}, and tests the kind too. Undefined if no kind of write is searched for. */
+function operationFilter(search: EntrySearch): WriteFilter | undefined {
+  const [wantsPuts, wantsDeletions] = [
+    search.kinds.includes('put'),
+    search.kinds.includes('delete_range'),
+  ];
+  if (!wantsPuts && !wantsDeletions) return undefined;
+  const hasWantedKeys = keysFilter(search);
+  return (write) =>
+    (write.isDelete ? wantsDeletions : wantsPuts) && (hasWantedKeys?.(write) ?? true);
+}
+
+/** Tests a write for the keys, objects and value of a search. Undefined if it names none of them. */
+export function keysFilter(search: EntrySearch): WriteFilter | undefined {
   const { keys, objects, value } = search;
   if (keys === undefined && objects === undefined && value === undefined) return undefined;
   return (write) =>
     (keys === undefined || overlaps(write, keys)) &&
     objects?.overlaps(write.key, write.end) !== false &&
-    (value === undefined || write.value.includes(value));
+    (value === undefined || containsText(write.value, value));
 }
 
 function isRequestName(name: string): boolean {

@@ -29,6 +29,9 @@ it('says which values it has not searched', async () => {
       'the contents of 1 Secret were not searched; --show-secrets includes them',
     ],
   });
+  await client.put('/php', '{"url":"https:\\/\\/old.example"}');
+  for (const q of ['https://old', '"url": "https://old'])
+    expect((await search(source, { q }, signal)).matches, q).toMatchObject([{ key: '/php' }]);
   // The text that the page shows is searched too, in which a Secret's contents are hidden.
   expect((await search(source, { q: `word: ${btoa('needle')}` }, signal)).matches).toEqual([]);
 });

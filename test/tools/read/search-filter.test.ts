@@ -4,6 +4,7 @@ import { plainJson } from '../../../src/base/plain-value.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { decodeValue } from '../../../src/tools/decoding/decode-value.js';
 import { parseEncryptionConfig } from '../../../src/tools/decoding/encryption-config.js';
+import { unescapedForms } from '../../../src/tools/decoding/json-escapes.js';
 import * as secretValue from '../../../src/tools/decoding/secret-value.js';
 import * as boundedPattern from '../../../src/tools/read/bounded-pattern.js';
 import { compilePattern, escapedText } from '../../../src/tools/read/bounded-pattern.js';
@@ -60,6 +61,10 @@ function generatedValues(): (string | Buffer)[] {
     `${word()}\u212a\u017f ä ${word()}`,
     Buffer.concat([binary(), Buffer.from(word()), binary()]),
     JSON.stringify({ name: word() }),
+    escaped(JSON.stringify([word(), `${word()}"${word()}\n${word()}`])),
+    ` ${JSON.stringify(JSON.stringify({ url: `${word()}/${word()}` }).replaceAll('/', '\\/'))}`,
+    `name = ${JSON.stringify(`${word()}"${word()}\\${word()}`)}`,
+    protobuf('v1', 'ConfigMap', message([2, message([1, 'file'], [2, escaped(`"${word()}"`)])])),
     widget({ [word()]: [word(), `${word()}\n"${word()}\\`], none: {}, is: true }),
     escaped(widget(word())),
     widget(`${word()}/${word()}`).replaceAll('/', '\\/'),
@@ -120,7 +125,7 @@ async function search(all: readonly KeyValue[], options: SearchOptions, isFile =
 /** Returns texts that a search of a value looks at. */
 async function textsOf(keyValue: KeyValue): Promise<string[]> {
   const { key, value } = keyValue;
-  const texts = [`${key}`, `${value}`];
+  const texts = [`${key}`, `${value}`, ...unescapedForms(`${value}`)];
   for (const decoding of [{}, { showSecrets: true, decryption }]) {
     const { matches } = await search([keyValue], { pattern: '.+', decoding });
     const { object = {} } = decodeValue(key, value, decoding) ?? {};

@@ -5,6 +5,7 @@ import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import type { RecordFields } from '../../../protocol/proto/hot/record.js';
 import { forEachWrite } from '../../../protocol/proto/requests/writes.js';
 import { decodeLogEntry, RecordType } from '../../../storage/wal/record-types.js';
+import { mayContainText } from '../../decoding/json-escapes.js';
 import type { EntrySearch } from '../../wal/entry-search.js';
 
 /*
@@ -17,7 +18,7 @@ import type { EntrySearch } from '../../wal/entry-search.js';
  * accepts.
  */
 export function mayMatch({ keys, value }: EntrySearch, entry: EntryFields): boolean {
-  if (value !== undefined) return entry.data.includes(value);
+  if (value !== undefined) return mayContainText(entry.data, value);
   const operation = keys && operationOf(loggedRequestOf(entry));
   if (keys === undefined || operation === undefined) return true;
   let isPossible = false;
