@@ -2,8 +2,8 @@ import type { FlagValues } from '../../base/flags/declaration.js';
 import { requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
 import { shownText } from '../../base/shown-key.js';
 import { parseLabelSelector } from '../../tools/decoding/label-selector.js';
-import type { Selection } from '../../tools/decoding/object-selector.js';
-import { ALL_KEYS, prefixRange, type SourceRange } from '../../tools/sources/source.js';
+import { registryRange, type Selection } from '../../tools/decoding/object-selector.js';
+import { ALL_KEYS, type SourceRange } from '../../tools/sources/source.js';
 import { OBJECT_FLAGS, SELECTION_FLAGS } from './object-flags.js';
 
 /*
@@ -62,5 +62,5 @@ export function undecidedShortfalls({ content }: Selection): Shortfall[] {
  */
 export function selectionScope({ registryPrefix }: Selection): SourceRange {
   if (!registryPrefix?.startsWith('/')) return ALL_KEYS;
-  return prefixRange(Buffer.from(registryPrefix.replace(/\/?$/, '/')));
+  return registryRange(registryPrefix.replace(/\/?$/, '/'));
 }

@@ -1,7 +1,14 @@
 import { prefixEnd } from '../../base/key-range.js';
 import { shownKey } from '../../base/shown-key.js';
 import type { LabelRequirement } from './label-selector.js';
-import { directoryOf, type ObjectKey, parseObjectKey } from './object-key.js';
+import {
+  directoryOf,
+  keyOfPath,
+  keyPrefixesOf,
+  type ObjectKey,
+  parseObjectKey,
+} from './object-key.js';
+import { OPENSHIFT_RESOURCES, openShiftRoot } from './openshift.js';
 import { KindName, type Resource } from './resources.js';
 
 export const NAMESPACES_DIRECTORY = 'namespaces';
@@ -66,6 +73,17 @@ export function prefixSpellings(typed: string): string[] {
   return prefix.startsWith('/') ? [prefix] : [`/${prefix}`, prefix];
 }
 
+interface KeySpan {
+  readonly key: Buffer;
+  readonly rangeEnd: Buffer;
+}
+
+/** Returns one range with all keys of a registry. With OpenShift, it has other keys too. */
+export function registryRange(prefix: string): KeySpan {
+  const last = keyPrefixesOf(prefix).at(-1) ?? prefix;
+  return { key: Buffer.from(prefix), rangeEnd: prefixEnd(Buffer.from(last)) };
+}
+
 /**
  * Decides by their keys which objects belong to a selection such as `--namespace shop --kind
  * deploy`, and which ranges of keys must be read to find them. A directory is the part of a key
@@ -98,7 +116,8 @@ export class ObjectSelector {
       if (kind.mayBeCustom) this.#customKinds.push(kind);
       if (builtIn !== undefined) this.#directories.add(builtIn.directory);
     }
-    for (const resource of defined) this.define(resource);
+    const ofOpenShift = openShiftRoot(prefix) === undefined ? [] : OPENSHIFT_RESOURCES;
+    for (const resource of [...ofOpenShift, ...defined]) this.define(resource);
   }
 
   /**
@@ -140,10 +159,11 @@ export class ObjectSelector {
       if (end.subarray(0, -1).equals(key)) return this.matches(key);
     }
     const own = directoryOf(key.toString(), this.prefix);
-    const ownEnd = prefixEnd(Buffer.from(`${this.prefix}${own}/`));
+    const ownEnd = prefixEnd(Buffer.from(keyOfPath(`${own}/`, this.prefix)));
     const isInOne = own !== undefined && end !== undefined && end.compare(ownEnd) <= 0;
     const directories = isInOne ? [own] : this.directories;
-    const prefixes = directories?.flatMap((each) => this.prefixesIn(each)) ?? [this.prefix];
+    const prefixes =
+      directories?.flatMap((each) => this.prefixesIn(each)) ?? keyPrefixesOf(this.prefix);
     return prefixes
       .map((prefix) => Buffer.from(prefix))
       .some((start) => key.compare(prefixEnd(start)) < 0 && (!end || start.compare(end) < 0));
@@ -158,10 +178,21 @@ export class ObjectSelector {
     return isKnown ? [...this.#directories] : undefined;
   }
 
+  /**
+   * One range with all keys that can be selected: the directory of the only kind, or else
+   * {@link registryRange}.
+   */
+  get range(): KeySpan {
+    const [only, other] = this.directories ?? [];
+    if (only === undefined || other !== undefined) return registryRange(this.prefix);
+    const key = Buffer.from(keyOfPath(`${only}/`, this.prefix));
+    return { key, rangeEnd: prefixEnd(key) };
+  }
+
   /** Returns prefixes that cover the selected keys of a directory. None begins with another. */
   prefixesIn(directory: string): string[] {
     if (!this.hasDirectory(directory)) return [];
-    const start = `${this.prefix}${directory}/`;
+    const start = keyOfPath(`${directory}/`, this.prefix);
     const { namespaces } = this.selection;
     if (namespaces.length === 0 || directory === NAMESPACES_DIRECTORY) return [start];
     const possible = new Set(namespaces.filter((namespace) => !namespace.includes('/')));

@@ -1,4 +1,4 @@
-import { directoryOf, parseObjectKey, resourceAt } from './object-key.js';
+import { directoryOf, parseObjectKey, pathOfKey, resourceAt } from './object-key.js';
 
 /**
  * Matches directory names that API servers use below their prefix and that other programs rarely
@@ -86,7 +86,8 @@ export class RegistryKeys {
   #prefixOf(key: string): string | undefined {
     if (this.#prefix !== undefined) return this.#prefix;
     for (const [prefix, directories] of this.#candidates) {
-      if (directories.size >= ENOUGH_DIRECTORIES && key.startsWith(prefix)) return prefix;
+      if (directories.size >= ENOUGH_DIRECTORIES && pathOfKey(key, prefix) !== undefined)
+        return prefix;
     }
     return DEFAULT_PREFIX.exec(key)?.[0];
   }

@@ -1,4 +1,5 @@
 import { RESOURCES } from './gen/resources.js';
+import { OPENSHIFT_RESOURCES } from './openshift.js';
 
 /*
  * The resources that are built into Kubernetes, with the names that kubectl accepts for them and
@@ -30,10 +31,13 @@ interface BuiltInResource extends Resource {
 export const BUILT_IN_RESOURCES: readonly BuiltInResource[] = RESOURCES;
 
 const BY_DIRECTORY: ReadonlyMap<string, Resource> = new Map(
-  BUILT_IN_RESOURCES.toReversed().map((resource) => [resource.directory, resource]),
+  [...BUILT_IN_RESOURCES.toReversed(), ...OPENSHIFT_RESOURCES].map((resource) => [
+    resource.directory,
+    resource,
+  ]),
 );
 
-/** Returns the built-in resource that is stored in a directory. */
+/** Returns the resource of Kubernetes or OpenShift that is stored in a directory. */
 export function builtInAt(directory: string): Resource | undefined {
   return BY_DIRECTORY.get(directory);
 }

@@ -34,6 +34,9 @@ interface Schema {
   readonly kinds: ReadonlyMap<string, string>;
 }
 
+/** The type of OpenShift's own kinds. Only the field that all objects begin with is known. */
+export const METADATA_ONLY = 'openshift.Object';
+
 let schema: Schema | undefined;
 let names: string | undefined;
 const parsed = new Map<string, readonly Field[]>();
@@ -41,7 +44,8 @@ const parsed = new Map<string, readonly Field[]>();
 /** Returns the type of a kind, or undefined if it is not built in. */
 export function typeOfKind(apiVersion: string, kind: string): string | undefined {
   schema ??= readSchema();
-  return schema.kinds.get(`${apiVersion} ${kind}`);
+  const fallback = apiVersion.includes('.openshift.io/') ? METADATA_ONLY : undefined;
+  return schema.kinds.get(`${apiVersion} ${kind}`) ?? fallback;
 }
 
 /** Returns the fields of a message type in the order of their declaration. */
@@ -66,7 +70,7 @@ export function fieldNames(): string {
  * type (`TYPE FIELD FIELD…`).
  */
 function readSchema(): Schema {
-  const lines = new Map<string, string>();
+  const lines = new Map([[METADATA_ONLY, 'metadata#1?meta/v1.ObjectMeta']]);
   const kinds = new Map<string, string>();
   for (const line of SCHEMA.split('\n')) {
     const isKind = line.startsWith('=');

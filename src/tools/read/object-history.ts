@@ -8,6 +8,7 @@ import {
   hasCustomKinds,
   NAMESPACES_DIRECTORY,
   type ObjectSelector,
+  registryRange,
   type Selection,
 } from '../decoding/object-selector.js';
 import {
@@ -19,13 +20,7 @@ import { hasLog, isJoined } from '../sources/abilities.js';
 import { gapAround, knownKey, revisionBefore } from '../sources/gaps.js';
 import { type HistoryRequest, type KeyChange, keyHistory } from '../sources/key-history.js';
 import { findMatches, selectChanges, selectKeys } from '../sources/selected-objects.js';
-import {
-  type KeySource,
-  prefixRange,
-  type SourceChange,
-  type SourceRange,
-  type SourceRevisions,
-} from '../sources/source.js';
+import type { KeySource, SourceChange, SourceRange, SourceRevisions } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
 
 /**
@@ -118,9 +113,7 @@ export class ObjectHistory {
    * noticed, that is the directory of the kind. Otherwise it is the whole registry.
    */
   #rangeToRead(selector: ObjectSelector): SourceRange {
-    const [only, other] = selector.directories ?? [];
-    const isOne = only !== undefined && other === undefined && this.#lives.size === 0;
-    return prefixRange(Buffer.from(isOne ? `${selector.prefix}${only}/` : selector.prefix));
+    return this.#lives.size === 0 ? selector.range : registryRange(selector.prefix);
   }
 
   /**

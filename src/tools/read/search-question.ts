@@ -11,12 +11,7 @@ import { nothingSelected, requireKnownKinds } from '../decoding/selection-matche
 import { hasLog, isJoined, obstaclesOf } from '../sources/abilities.js';
 import { lossesIn, spanText } from '../sources/gaps.js';
 import { selectKeys } from '../sources/selected-objects.js';
-import {
-  type KeySource,
-  prefixRange,
-  type SourceRange,
-  type SourceRevisions,
-} from '../sources/source.js';
+import type { KeySource, SourceRange, SourceRevisions } from '../sources/source.js';
 import type { Moment } from '../sources/time/moment.js';
 import {
   firstRevision,
@@ -171,8 +166,8 @@ async function searchesOf(
     return isSelected;
   };
   // `keys.ranges` covers only the kinds that have objects now. The history may have deleted objects
-  // of other kinds, so its search reads the whole registry.
-  const ranges = history ? [prefixRange(Buffer.from(selector.prefix))] : keys.ranges;
+  // of other kinds, so its search reads all that can be selected.
+  const ranges = history ? [selector.range] : keys.ranges;
   const pinned = revision ?? (await source.revisions()).current;
   return {
     searches: ranges.map((range) => ({ ...whole, range, revision: pinned, isWanted })),

@@ -3,7 +3,13 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { matchesContent } from '../decoding/content-match.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import { DEFINITIONS_DIRECTORY, definedResource } from '../decoding/definitions.js';
-import { DEFAULT_REGISTRY_PREFIX, directoryOf, type ObjectKey } from '../decoding/object-key.js';
+import {
+  DEFAULT_REGISTRY_PREFIX,
+  directoryOf,
+  keyOfPath,
+  keyPrefixesOf,
+  type ObjectKey,
+} from '../decoding/object-key.js';
 import {
   hasCustomKinds,
   ObjectSelector,
@@ -68,11 +74,8 @@ export async function selectKeys(
   const selector = new ObjectSelector(selection, prefix, resources);
   const directories = new Set(selector.directories);
   for (const state of selector.directories === undefined ? states : []) {
-    const found = directoriesOf(state, prefix, (key) => {
-      const directory = directoryOf(key, prefix);
-      return directory === undefined ? undefined : `${prefix}${directory}/`;
-    });
-    for await (const path of found) directories.add(path.slice(prefix.length, -1));
+    for (const start of keyPrefixesOf(prefix))
+      for await (const directory of directoriesOf(state, start, prefix)) directories.add(directory);
   }
   const starts = [...directories].flatMap((directory) => selector.prefixesIn(directory));
   const unknownKinds = selector.unknownKinds(directories);
@@ -165,29 +168,29 @@ export async function findRegistryPrefix(
 }
 
 /**
- * Yields the directories below a prefix, and skips the keys in them.
- * @param pathOf returns the beginning of a key up to the slash after its directory
+ * Yields the directories of a registry, and skips the keys in them.
+ * @param start what the keys to look at begin with
  */
 async function* directoriesOf(
   { source, revision }: ReadState,
+  start: string,
   prefix: string,
-  pathOf: (key: string) => string | undefined,
 ): AsyncGenerator<string> {
   let last: string | undefined;
-  let range: SourceRange | undefined = prefixRange(Buffer.from(prefix));
+  let range: SourceRange | undefined = prefixRange(Buffer.from(start));
   const probe = new RangeProbe(source, range);
   while (range !== undefined) {
     const page = await probe.page({ range, revision, limit: PROBE_KEYS, keysOnly: true });
     for (const { key } of page.keyValues) {
-      const path = pathOf(key.toString());
-      if (path !== undefined && path !== last) yield path;
-      last = path;
+      const directory = directoryOf(key.toString(), prefix);
+      if (directory !== undefined && directory !== last) yield directory;
+      last = directory;
     }
     range = page.rest;
     // The next page begins after the last directory. If the name of that directory is not valid
     // UTF-8, its bytes cannot be recovered from the text, so its keys are read and not skipped.
     if (range === undefined || last === undefined || last.includes('\ufffd')) continue;
-    range = { ...range, key: prefixEnd(Buffer.from(last)) };
+    range = { ...range, key: prefixEnd(Buffer.from(keyOfPath(`${last}/`, prefix))) };
   }
 }
 

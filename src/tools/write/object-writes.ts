@@ -100,7 +100,7 @@ export class ObjectWrites {
   /** Returns undefined for a deletion, which is put off until {@link finish}. */
   async #stepFor(write: PlannedWrite, now: Registry): Promise<Step | undefined> {
     const { key, content, notAfter = Infinity, isExact } = write;
-    const current = await now.get(key.toString().slice(now.prefix.length));
+    const current = await now.get(now.pathOf(key));
     // An unreadable value cannot be checked. An object that Kubernetes creates again by itself,
     // such as an Event or a Lease, needs no check.
     if (current === undefined || current.fault !== undefined || isRemade(current)) return write;

@@ -6,7 +6,11 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { matchesContent } from '../decoding/content-match.js';
 import { type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
 import { parseObjectKey } from '../decoding/object-key.js';
-import { NAMESPACES_DIRECTORY, type Selection } from '../decoding/object-selector.js';
+import {
+  NAMESPACES_DIRECTORY,
+  registryRange,
+  type Selection,
+} from '../decoding/object-selector.js';
 import {
   AUTOSCALING,
   deletionPhase,
@@ -257,7 +261,7 @@ class Search {
       else this.#seePlainKey(change);
       return false;
     };
-    const range = selector ? prefixRange(Buffer.from(selector.prefix)) : this.#chosen.range;
+    const range = selector ? registryRange(selector.prefix) : this.#chosen.range;
     const read = async (span: RevisionSpan): Promise<void> => {
       if (span.from > span.to) return;
       const request = { range, ...span, needsPrevious: true, keyFilter: isSelected };

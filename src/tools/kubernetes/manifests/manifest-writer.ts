@@ -14,7 +14,7 @@ import {
 } from '../../decoding/object-key.js';
 import type { ObjectSelector } from '../../decoding/object-selector.js';
 import { builtInAt } from '../../decoding/resources.js';
-import { typeOfKind } from '../../decoding/schema.js';
+import { METADATA_ONLY, typeOfKind } from '../../decoding/schema.js';
 import { definitionAsV1 } from './definition-version.js';
 import { withoutNulls } from './edit-object.js';
 import {
@@ -225,7 +225,10 @@ export class ManifestWriter {
     if (notDecrypted !== undefined)
       return fail(`is left out, because it is encrypted: ${notDecrypted}`);
     if (damage !== undefined) return fail(`is left out, because it is damaged: ${damage}`);
-    if (storage === 'protobuf' && typeOfKind(apiVersion, kind) === undefined) {
+    if (
+      storage === 'protobuf' &&
+      (typeOfKind(apiVersion, kind) ?? METADATA_ONLY) === METADATA_ONLY
+    ) {
       return fail(
         `is left out: the type ${shownKey(Buffer.from(`${apiVersion} ${kind}`))} is unknown`,
       );

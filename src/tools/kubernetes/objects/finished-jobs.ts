@@ -68,7 +68,7 @@ async function lastVersionsOf(
   registry: Registry,
 ): Promise<Map<StoredObject, StoredObject>> {
   /** The objects whose deletion has not been seen yet, by their keys. */
-  const alive = new Map(objects.map((object) => [registry.prefix + object.path, object]));
+  const alive = new Map(objects.map((object) => [object.keyValue.key.toString(), object]));
   const found = new Map<StoredObject, StoredObject>();
   const see = ({ isDelete, keyValue }: SourceChange): void => {
     const object = alive.get(keyValue.key.toString());

@@ -2,12 +2,12 @@ import { EMPTY_BYTES } from '../../../base/bytes.js';
 import { shownText } from '../../../base/shown-key.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { matchesContent } from '../../decoding/content-match.js';
-import type { Selection } from '../../decoding/object-selector.js';
+import { registryRange, type Selection } from '../../decoding/object-selector.js';
 import { partsIn } from '../../sources/abilities.js';
 import { newestFirst, revisionBefore } from '../../sources/gaps.js';
 import { inGrowingWindows } from '../../sources/recent-windows.js';
 import { selectKeys } from '../../sources/selected-objects.js';
-import { type ChangesRequest, prefixRange, type SourceRange } from '../../sources/source.js';
+import type { ChangesRequest, SourceRange } from '../../sources/source.js';
 import type { Registry } from './registry.js';
 import { NAMESPACES, type StoredObject, shownObject } from './stored-object.js';
 
@@ -63,7 +63,7 @@ export async function deletedObjects(
   const { current } = await source.revisions();
   const here = { ...selection, registryPrefix: prefix };
   const { selector } = await selectKeys([{ source, revision: current }], here, options);
-  const range = prefixRange(past.keyOf(''));
+  const range = registryRange(prefix);
   const ending: StoredObject[] = [];
   for await (const object of past.select(selection, current))
     if (object.isTerminating) ending.push(past.hold(object));
@@ -119,7 +119,7 @@ export async function lastVersions(
       // within a gap, an earlier object of that name may have been deleted there unseen.
       const isReplaced = gap !== undefined && keyValue.createRevision >= gap.from;
       if (!(isDelete || isReplaced) || !matches(keyValue.key)) continue;
-      deletions.set(keyValue.key.toString().slice(past.prefix.length), revisionBefore(change));
+      deletions.set(past.pathOf(keyValue.key), revisionBefore(change));
     }
   }
   const objects: StoredObject[] = [];

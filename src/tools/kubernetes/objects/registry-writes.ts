@@ -5,7 +5,7 @@ import type { ConditionalWrite } from '../../../client/bulk-write.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue, PROTOBUF_MAGIC } from '../../decoding/decode-value.js';
-import { parseObjectKey } from '../../decoding/object-key.js';
+import { parseObjectKey, registryWith } from '../../decoding/object-key.js';
 import { RangeProbe } from '../../sources/range-probe.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from '../../sources/source.js';
 import type { SourceState } from '../../sources/source-diff.js';
@@ -62,7 +62,7 @@ export class RegistryWrites {
       const key = this.#isKubernetes(write) ? write.key.toString() : undefined;
       const registry = key === undefined ? undefined : await this.#registryOf(key);
       if (key !== undefined && registry !== undefined) {
-        addTo(paths, registry, key.slice(registry.prefix.length));
+        addTo(paths, registry, registry.pathOf(key));
       } else if (write.notAfter === 0 || !BITMAPS.some((path) => key?.endsWith(`/${path}`))) {
         others.push(write);
       }
@@ -137,7 +137,7 @@ export class RegistryWrites {
     const known = [...this.taken.keys()].find(({ prefix }) => parseObjectKey(key, prefix));
     if (known !== undefined) return known;
     for (let end = key.indexOf('/'); end >= 0; end = key.indexOf('/', end + 1)) {
-      const prefix = key.slice(0, end + 1);
+      const prefix = registryWith(key.slice(0, end + 1));
       if (this.#rejected.has(prefix) || parseObjectKey(key, prefix) === undefined) continue;
       if (await this.#hasNamespaces(prefix)) {
         const registry = new Registry(past.source, prefix, options);

@@ -6,8 +6,9 @@ import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { DEFINITIONS_DIRECTORY, definedResource } from '../../decoding/definitions.js';
-import { type ObjectKey, parseObjectKey } from '../../decoding/object-key.js';
+import { keyOfPath, type ObjectKey, parseObjectKey, pathOfKey } from '../../decoding/object-key.js';
 import type { Selection } from '../../decoding/object-selector.js';
+import { OPENSHIFT_RESOURCES, openShiftRoot } from '../../decoding/openshift.js';
 import { BUILT_IN_RESOURCES, pluralOf, type Resource } from '../../decoding/resources.js';
 import { extendTo } from '../../sources/abilities.js';
 import { GapError } from '../../sources/gaps.js';
@@ -60,7 +61,12 @@ export class Registry {
   }
 
   keyOf(path: string): Buffer {
-    return Buffer.from(this.prefix + path);
+    return Buffer.from(keyOfPath(path, this.prefix));
+  }
+
+  /** @param key one of this registry */
+  pathOf(key: Buffer | string): string {
+    return pathOfKey(key.toString(), this.prefix) ?? '';
   }
 
   /** Returns undefined if the key is not that of an object. */
@@ -189,7 +195,9 @@ export class Registry {
     const { group, kind, name } = owner;
     const isIt = (resource: Resource) => resource.group === group && resource.kind === kind;
     const resource =
-      BUILT_IN_RESOURCES.find(isIt) ?? (await this.#definitionsOf(group, revision)).find(isIt);
+      BUILT_IN_RESOURCES.find(isIt) ??
+      (await this.#definitionsOf(group, revision)).find(isIt) ??
+      (openShiftRoot(this.prefix) === undefined ? undefined : OPENSHIFT_RESOURCES.find(isIt));
     const directory = resource?.directory ?? `${group}/${pluralOf(kind.toLowerCase())}`;
     return [...new Set([pathOf(directory, namespace, name), pathOf(directory, '', name)])];
   }

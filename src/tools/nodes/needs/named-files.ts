@@ -136,6 +136,6 @@ export function settingsInText(text: string): Setting[] {
 }
 
 /** Turns `kubeConfigFile` and `CA_FILE` into the form of flags. */
-export function flagNameOf(name: string): string {
+function flagNameOf(name: string): string {
   return name.replace(/(?<=[a-z])(?=[A-Z])|_/g, '-').toLowerCase();
 }
