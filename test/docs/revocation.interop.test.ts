@@ -3,6 +3,7 @@ import { get } from 'node:https';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import CertRenew from '../../src/commands/cert/renew.js';
 import ClusterInit from '../../src/commands/cluster/init.js';
 import { binaryPath } from '../support/binary.js';
 import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
@@ -82,6 +83,7 @@ async function revoked({ side, authority, stolen, sound, adapt }: (typeof SIDES)
     return member;
   };
   return {
+    directory,
     flag: `--${side}-crl-file=${list}`,
     keyOfPage: blocks.find(({ language }) => language === 'yaml')?.text.replace(/\/etc\S+/, list),
     keyLikeFlag: `${side}-crl-file: ${list}\n`,
@@ -106,6 +108,8 @@ function followsThePage(program: string): void {
   it.each(SIDES)('refuses a $side certificate that is revoked as the page says', async (side) => {
     const member = await revoked(side);
     member.configure(member.keyOfPage);
+    // A routine renewal does not undo it.
+    expect((await runCommand(CertRenew, [member.directory])).exitCode).toBe(7);
     expect(await member.acceptsStolen(program)).toBe(false);
   });
 }

@@ -1,4 +1,5 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { requireNoShortfall, type Shortfall } from '../../base/shortfall.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { BaseCommand } from '../../cli/bases/base-command.js';
 import type { ProgramName } from '../../cli/catalog/programs.js';
@@ -27,7 +28,8 @@ export default class CertRenew extends BaseCommand<typeof FLAGS> {
   static override summary = 'Renews TLS certificates';
   static override description =
     `Signs the certificates in the given files and directories again, with the same names and keys, and replaces each file atomically. Running members, etcd's too, use it from their next connection on. The old file stays beside the new one.
-The CA certificate and key must be among the files, as in the output of "cluster init", or be named with --authority-cert and --authority-key.`;
+The CA certificate and key must be among the files, as in the output of "cluster init", or be named with --authority-cert and --authority-key.
+A key whose certificate is revoked gets no new one, and the exit code is then 7. Revocation lists (*.crl) count if they are among the files or beside one of them.`;
   static override knownAs = ['cert rotate'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'cert renew <file or directory>...';
@@ -59,14 +61,25 @@ The CA certificate and key must be among the files, as in the output of "cluster
       onWarning: (warning) => this.terminal.error(`Warning: ${warning}\n`),
     });
     const results: object[] = [];
+    const shortfalls: Shortfall[] = [];
     let needsRestart = false;
     try {
-      for await (const { name, status, notAfterMillis, oldFile, hasNewAuthority } of files) {
+      for await (const {
+        name,
+        status,
+        notAfterMillis,
+        oldFile,
+        hasNewAuthority,
+        shortfall,
+      } of files) {
+        if (shortfall !== undefined) shortfalls.push(shortfall);
         needsRestart ||= status === 'renewed' && hasNewAuthority;
         const notAfter = new Date(notAfterMillis).toISOString();
         results.push({ file: name, status, not_after: notAfter, old_file: oldFile });
         const verb = status === 'due' ? 'would be valid' : 'valid';
-        if (!isJson) this.log('%s: %s, %s until %s', name, status, verb, dayText(notAfterMillis));
+        const term =
+          status === 'revoked' ? 'not renewed' : `${verb} until ${dayText(notAfterMillis)}`;
+        if (!isJson) this.log('%s: %s, %s', name, status, term);
       }
     } finally {
       if (isJson) this.terminal.out(`${JSON.stringify({ certificates: results })}\n`);
@@ -76,5 +89,6 @@ The CA certificate and key must be among the files, as in the output of "cluster
         'Members and clients read authorities only when they start: restart them one by one before the old ones expire.\n',
       );
     }
+    requireNoShortfall(shortfalls, 'revoked certificates are left out');
   }
 }

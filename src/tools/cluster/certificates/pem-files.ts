@@ -26,6 +26,10 @@ const MAX_FILE_BYTES = 1024 * 1024;
 const MAX_ENTRIES = 10_000;
 
 const PEM_NAME = /\.(crt|cer|cert|pem|key)$/i;
+/** A revocation list, which may be DER: `revoked.crl`, `crl.der`. */
+export const LIST_NAME = /(\.crl|(crl|revo)[^/\\]*\.der)$/i;
+/** See {@link replaceCertificates}. */
+export const OLD_COPY_NAME = /\.[0-9a-f]{12}\.old$/;
 const CERTIFICATE_NAME = /\.(crt|cer|cert)$/i;
 const CERTIFICATE_START = /-----BEGIN CERTIFICATE-----/g;
 const CERTIFICATE_BLOCK = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
@@ -44,7 +48,7 @@ export interface PemFile {
 }
 
 /** @throws ToolError that names the file, if `work` fails */
-async function opening<Result>(path: string, work: Promise<Result>): Promise<Result> {
+export async function opening<Result>(path: string, work: Promise<Result>): Promise<Result> {
   try {
     return await work;
   } catch (cause) {
@@ -88,11 +92,14 @@ function certificatesIn(pem: Buffer): Certificate[] {
 
 /**
  * Reads the named files, and those below the named directories whose names are usual for PEM. A
- * file that several paths lead to is returned once.
+ * file that several paths lead to is returned once. Of revocation lists, only the paths are.
  * @throws ToolError
  */
-export async function findPemFiles(paths: readonly string[]): Promise<PemFile[]> {
+export async function findPemFiles(
+  paths: readonly string[],
+): Promise<{ readonly files: PemFile[]; readonly lists: string[] }> {
   const found = new Map<string, PemFile>();
+  const lists: string[] = [];
   const seen = new Set<string>();
   let entries = 0;
   const add = async (path: string): Promise<PemFile> => {
@@ -115,17 +122,19 @@ export async function findPemFiles(paths: readonly string[]): Promise<PemFile[]>
     for (const name of names.sort()) {
       const path = join(directory, name);
       if (await isDirectory(path)) await visit(path);
+      else if (LIST_NAME.test(name)) lists.push(path);
       else if (PEM_NAME.test(name)) await add(path);
     }
   };
   for (const path of paths) {
     if (await isDirectory(path)) await visit(path);
+    else if (LIST_NAME.test(path)) lists.push(path);
     else if (pemBlocks((await add(path)).pem).length === 0) {
       const message = `${shownText(path)}: no certificate or key in PEM format`;
       throw new ToolError('failed', message);
     }
   }
-  return [...found.values()];
+  return { files: [...found.values()], lists };
 }
 
 /**

@@ -3,6 +3,7 @@ import { errorMessage } from '../../../base/errors.js';
 import { DAY } from '../../../base/period.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { accessOfOthers } from '../../../base/platform/files/user-files.js';
+import type { Shortfall } from '../../../base/shortfall.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { loadPrivateKey } from '../../../protocol/tls/key-pair.js';
 import { type Certificate, parseCertificate } from '../../../protocol/tls/x509/certificate.js';
@@ -23,6 +24,7 @@ import {
   shortTermWarning,
 } from './authority.js';
 import { findPemFiles, type PemFile, renewedMode, replaceCertificates } from './pem-files.js';
+import { findRevokedKeys, type RevokedBy } from './revoked-keys.js';
 
 /*
  * The work of `cert renew`: signs existing certificates again with a new period of validity, and
@@ -51,6 +53,8 @@ interface Renewal {
   /** When the certificate expires afterwards. */
   readonly notAfterMillis: number;
   readonly hasNewAuthority: boolean;
+  /** Set if a certificate of the file is due, but stays as it is because it is revoked. */
+  readonly shortfall?: Shortfall | undefined;
 }
 
 export interface RenewalPlan {
@@ -66,9 +70,10 @@ export interface RenewRequest extends RenewalOptions, IssuingOptions {
   readonly onWarning?: ((warning: string) => void) | undefined;
 }
 
-export interface RenewedFile extends Pick<Renewal, 'notAfterMillis' | 'hasNewAuthority'> {
+export interface RenewedFile
+  extends Pick<Renewal, 'notAfterMillis' | 'hasNewAuthority' | 'shortfall'> {
   readonly name: string;
-  readonly status: 'renewed' | 'due' | 'not due';
+  readonly status: 'renewed' | 'due' | 'not due' | 'revoked';
   /** Where the old contents are kept. */
   readonly oldFile: string | undefined;
 }
@@ -81,9 +86,10 @@ export async function renewCertificates(
   request: RenewRequest,
 ): Promise<AsyncIterable<RenewedFile>> {
   const named = [request.authority, request.peerAuthority].filter((files) => files !== undefined);
-  for (const files of named) await readAuthority(files);
-  const paths = [...request.paths, ...named.flatMap((files) => [files.certFile, files.keyFile])];
-  const { renewals, warnings } = planRenewal(await findPemFiles(paths), request);
+  for (const each of named) await readAuthority(each);
+  const paths = [...request.paths, ...named.flatMap((each) => [each.certFile, each.keyFile])];
+  const { files, lists } = await findPemFiles(paths);
+  const { renewals, warnings } = planRenewal(files, request, await findRevokedKeys(files, lists));
   for (const warning of warnings) request.onWarning?.(warning);
   for (const { file, certificates } of renewals) {
     const lostRights = file.stats.mode & ~renewedMode(file);
@@ -103,7 +109,8 @@ async function* replaceFiles(
     signal?.throwIfAborted();
     const { name } = file;
     if (certificates === undefined || isDryRun) {
-      yield { ...facts, name, status: certificates ? 'due' : 'not due', oldFile: undefined };
+      const unchanged = facts.shortfall ? 'revoked' : 'not due';
+      yield { ...facts, name, status: certificates ? 'due' : unchanged, oldFile: undefined };
       continue;
     }
     const oldFile = await replaceCertificates(file, certificates).catch((cause: unknown) => {
@@ -123,7 +130,11 @@ async function* replaceFiles(
  * and after a crash.
  * @throws ToolError
  */
-export function planRenewal(files: readonly PemFile[], options: RenewalOptions): RenewalPlan {
+export function planRenewal(
+  files: readonly PemFile[],
+  options: RenewalOptions,
+  revokedBy: RevokedBy,
+): RenewalPlan {
   const { days, withinDays = Infinity, authorityDays, nowMillis } = options;
   const isDue = ({ notAfterMillis }: Certificate): boolean =>
     notAfterMillis <= nowMillis + withinDays * DAY;
@@ -148,11 +159,14 @@ export function planRenewal(files: readonly PemFile[], options: RenewalOptions):
   const renewals = files.flatMap((file): Renewal[] => {
     const next = file.certificates.map((each) => {
       if (!isDue(each)) return each;
-      if (!isAuthority(each)) return renewLeaf(file, each);
+      if (!isAuthority(each)) return revokedBy(each) ? each : renewLeaf(file, each);
       if (authorityDays === undefined) return each;
       return authorities.get(identityOf(each))?.certificate ?? each;
     });
-    return renewalOf(file, next);
+    const leaves = file.certificates.filter((each) => isDue(each) && !isAuthority(each));
+    const list = leaves.map(revokedBy).find(Boolean);
+    const shortfall = list === undefined ? undefined : revocationOf(file, list);
+    return renewalOf(file, next).map((renewal) => ({ ...renewal, shortfall }));
   });
   if (renewals.length === 0 && authorityDays === undefined) {
     throw new ToolError('failed', 'found no certificate of a member or a client', {
@@ -174,6 +188,14 @@ function renewalOf(file: PemFile, next: readonly Certificate[]): Renewal[] {
   const certificates = changed.length > 0 ? next : undefined;
   const hasNewAuthority = changed.some(isAuthority);
   return [{ file, certificates, notAfterMillis: shown.notAfterMillis, hasNewAuthority }];
+}
+
+function revocationOf({ name }: PemFile, list: string): Shortfall {
+  return {
+    kind: 'left-out',
+    text: `${name} is not renewed, because ${list} revokes a certificate of its key`,
+    hint: 'Replace a revoked certificate by one with a new key, or remove it.',
+  };
 }
 
 /** Identifies an authority by its name and its public key, which a renewal does not change. */

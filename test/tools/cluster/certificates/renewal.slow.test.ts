@@ -1,3 +1,4 @@
+import { execFileSync, spawnSync } from 'node:child_process';
 import { createPrivateKey } from 'node:crypto';
 import {
   appendFileSync,
@@ -124,10 +125,14 @@ describe('cert renew', () => {
   });
 
   it('renews what has expired, but not with an expired authority', async () => {
-    const files = await findPemFiles([await shortLived('--authority-days=20')]);
+    const { files } = await findPemFiles([await shortLived('--authority-days=20')]);
     const plan = (inDays: number, authorityDays?: number) => {
       const nowMillis = Date.now() + inDays * 86_400_000;
-      return planRenewal(files, { days: 5, withinDays: 1, authorityDays, nowMillis }).renewals;
+      return planRenewal(
+        files,
+        { days: 5, withinDays: 1, authorityDays, nowMillis },
+        () => undefined,
+      ).renewals;
     };
     expect(plan(10).map(({ certificates }) => certificates?.length)).toEqual([1, 1, 1]);
     expect(() => plan(30)).toThrow('cannot be extended');
@@ -182,3 +187,76 @@ describe('cert renew', () => {
     }
   });
 });
+
+describe.skipIf(spawnSync('openssl', ['version']).error !== undefined)(
+  'cert renew beside a revocation list',
+  () => {
+    const [ADMIN = ''] = LEAVES;
+
+    /** Revokes the administrator's certificate. */
+    function revoke(
+      directory: string,
+      reason: string | undefined,
+      form = 'DER',
+      name = 'revoked.crl',
+    ): void {
+      const cwd = join(directory, 'authority');
+      writeFileSync(join(cwd, 'revoked.txt'), '');
+      writeFileSync(join(cwd, 'list.cnf'), '[list]\ndatabase = revoked.txt\n');
+      const openssl = (words: string, input?: Buffer) =>
+        execFileSync('openssl', words.split(' '), { cwd, input, stdio: 'pipe' });
+      const ca = 'ca -config list.cnf -name list -md sha256 -cert ca.crt -keyfile ca.key';
+      openssl(`${ca} -revoke ../${ADMIN}${reason ? ` -crl_reason ${reason}` : ''}`);
+      openssl(`crl -outform ${form} -out ${name}`, openssl(`${ca} -gencrl -crldays 1`));
+    }
+
+    it.each([
+      ['keyCompromise', 'DER', 'revoked.crl'],
+      [undefined, 'PEM', 'crl.pem'],
+    ])('renews all but what is revoked for %s, in %s', async (reason, form, name) => {
+      const directory = await shortLived();
+      revoke(directory, reason, form, name);
+      const before = filesIn(directory)[ADMIN];
+      const { exitCode, stdout } = await renew(directory);
+      expect([exitCode, stdout.match(/: \w+/g)]).toEqual([
+        7,
+        [': revoked', ': renewed', ': renewed'],
+      ]);
+      const authority = ['cert', 'key'].map(
+        (kind) => `--authority-${kind}=${directory}/authority/ca.${kind.replace('cert', 'crt')}`,
+      );
+      expect((await renew(join(directory, ADMIN), ...authority)).exitCode).toBe(7);
+      expect(filesIn(directory)[ADMIN]).toBe(before);
+      rmSync(join(directory, 'admin'), { recursive: true });
+      expect(await renew(directory)).toMatchObject({ exitCode: 0, stderr: '' });
+    });
+
+    it.each([
+      ['keyCompromise', 7],
+      ['superseded', 0],
+    ])(
+      'that has an earlier certificate of a key for %s exits with %d',
+      async (reason, exitCode) => {
+        const directory = await shortLived();
+        const [list, away] = [
+          join(directory, 'authority/revoked.crl'),
+          join(await tempDir(), 'list'),
+        ];
+        revoke(directory, reason);
+        renameSync(list, away);
+        expect((await renew(directory)).exitCode).toBe(0);
+        renameSync(away, list);
+        expect((await renew(directory)).exitCode).toBe(exitCode);
+      },
+    );
+
+    it('that is damaged changes nothing', async () => {
+      const directory = await shortLived();
+      writeFileSync(join(directory, 'authority/revoked.crl'), 'cut');
+      const before = filesIn(directory);
+      const { exitCode, stderr } = await renew(directory);
+      expect([exitCode, stderr]).toEqual([1, expect.stringContaining('revocation list')]);
+      expect(filesIn(directory)).toEqual(before);
+    });
+  },
+);
