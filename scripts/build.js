@@ -139,7 +139,7 @@ async function buildSingleFiles() {
     await bundle({ input, external: ['typescript'] });
   }
   // A server that starts a thread may have few file descriptors left, so a worker is one file.
-  for (const source of [...WORKERS, 'src/cli/drop-in-names.ts']) {
+  for (const source of WORKERS) {
     await bundle({ input: entryPointsOf([source]) }, ES_MODULES);
   }
   // The packages of Amazon's SDK take 110 MB. Only of ES modules can the unused parts be left out.

@@ -1,7 +1,7 @@
 /**
  * etcdkit can stand in for etcd's programs: started through a link named `etcdctl`, it behaves as
- * etcdctl. This file creates and removes such links, for the command `link` and for the script that
- * npm runs after an installation (`bin/after-install.js`).
+ * etcdctl. This file creates and removes such links, for the command `link`. An installation
+ * creates none, because they could hide the machine's etcd.
  */
 
 import {
@@ -14,7 +14,7 @@ import {
   statSync,
   symlinkSync,
 } from 'node:fs';
-import { basename, delimiter, dirname, join, relative, resolve } from 'node:path';
+import { delimiter, dirname, join, relative, resolve } from 'node:path';
 import { isSystemError } from '../base/platform/errno.js';
 import { newPartPath } from '../base/platform/files/temporary-names.js';
 
@@ -137,18 +137,4 @@ function linkTarget(path: string): string | undefined {
   const stats = lstatSync(path, { throwIfNoEntry: false });
   if (stats === undefined) return undefined;
   return stats.isSymbolicLink() ? resolve(realpathSync(dirname(path)), readlinkSync(path)) : path;
-}
-
-/**
- * Links every name that no other program uses, for the npm scripts of a project that has this
- * package as a dependency.
- * @param root directory of the installed package
- * @returns the names that were linked
- */
-export function linkInProject(root: string): DropInName[] {
-  const modules = dirname(root);
-  // Outside `node_modules`, this is `npm install` in a checkout of etcdkit itself: link nothing.
-  if (basename(modules) !== 'node_modules') return [];
-  const options = { programs: join(root, 'bin'), directory: join(modules, '.bin') };
-  return DROP_IN_NAMES.filter((name) => linkName(name, options) === 'linked');
 }

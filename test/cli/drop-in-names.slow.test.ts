@@ -1,8 +1,8 @@
 import {
-  copyFileSync,
+  cpSync,
   existsSync,
-  mkdirSync,
   readdirSync,
+  readFileSync,
   realpathSync,
   symlinkSync,
   writeFileSync,
@@ -10,43 +10,37 @@ import {
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { expect, it } from 'vitest';
-import { DROP_IN_NAMES, linkInProject } from '../../src/cli/drop-in-names.js';
+import { DROP_IN_NAMES } from '../../src/cli/drop-in-names.js';
 import { binaryPath } from '../support/binary.js';
 import { tempDir } from '../support/temp-dir.js';
 
-/** Creates a project in which the package is installed. Its programs are empty files. */
-async function installation() {
-  const prefix = await tempDir();
-  const root = join(prefix, 'node_modules/etcdkit');
-  mkdirSync(join(root, 'bin'), { recursive: true });
-  for (const name of DROP_IN_NAMES) writeFileSync(join(root, 'bin', `${name}.js`), '');
-  return { prefix, root };
-}
+it('a project gets no name of etcd by installing, and loses those of an earlier release on request', async () => {
+  const cwd = await tempDir();
+  const bin = join(cwd, 'node_modules/.bin');
+  const source = join(await tempDir(), 'etcdkit');
+  const root = join(dirname(binaryPath('etcdkit')), '..');
+  // The real manifest, without what needs the network or a build.
+  const {
+    name,
+    version,
+    bin: programs,
+    scripts,
+  } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const { prepare: _, ...others } = scripts;
+  cpSync(join(root, 'bin'), join(source, 'bin'), { recursive: true });
+  writeFileSync(
+    join(source, 'package.json'),
+    JSON.stringify({ name, version, bin: programs, scripts: others }),
+  );
+  writeFileSync(join(cwd, 'package.json'), '{}');
+  await execa('npm', ['install', '--offline', '--no-audit', '--install-links', source], { cwd });
+  expect(readdirSync(bin)).toEqual(['etcdkit']);
+  expect(Object.keys(scripts).filter((each) => /^(pre|post)?install$/.test(each))).toEqual([]);
 
-it('links all unused names when the package is installed in a project', async () => {
-  const { prefix, root } = await installation();
-  const bin = join(prefix, 'node_modules/.bin');
-  mkdirSync(bin);
-  writeFileSync(join(bin, 'etcdctl'), 'of another package');
-  expect(linkInProject(root)).toEqual(DROP_IN_NAMES.filter((name) => name !== 'etcdctl'));
-});
-
-it('links names after an installation into a project, but none after a global one', async () => {
-  const { prefix, root } = await installation();
-  const bin = join(prefix, 'node_modules/.bin');
-  mkdirSync(bin);
-  const script = join(root, 'bin/after-install.js');
-  copyFileSync(join(dirname(binaryPath('etcdkit')), 'after-install.js'), script);
-  symlinkSync(join(dirname(binaryPath('etcdkit')), '../dist'), join(root, 'dist'));
-
-  await execa(process.execPath, [script], { env: { npm_config_global: 'true' } });
-  expect(readdirSync(bin)).toEqual([]);
-  await execa(process.execPath, [script], { env: { npm_config_global: '' } });
-  expect(readdirSync(bin).sort()).toEqual(DROP_IN_NAMES.toSorted());
-});
-
-it('links nothing when the project itself is installed', async () => {
-  expect(linkInProject(await tempDir())).toEqual([]);
+  symlinkSync(join(root, 'dist'), join(cwd, 'node_modules/etcdkit/dist'));
+  for (const each of DROP_IN_NAMES) symlinkSync(`../etcdkit/bin/${each}.js`, join(bin, each));
+  await execa('npx', ['--offline', 'etcdkit', 'link', '--remove'], { cwd });
+  expect(readdirSync(bin)).toEqual(['etcdkit']);
 });
 
 it('adds and removes the names beside etcdkit and does not change other programs', async () => {
