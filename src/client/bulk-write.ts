@@ -21,6 +21,13 @@ const MAX_NESTED_BYTES = 1.4 * 1024 * 1024;
 /** Estimated size in bytes of a write without its key and value. */
 const WRITE_BYTES = 100;
 
+/** A key as it was last written in one revision. */
+export interface KeyVersion {
+  readonly key: Buffer;
+  /** 0 if the key does not exist. */
+  readonly modRevision: number;
+}
+
 /** A put or a deletion of one key. */
 export interface ConditionalWrite {
   readonly key: Buffer;
@@ -33,6 +40,8 @@ export interface ConditionalWrite {
   readonly notAfter: number | undefined;
   /** Whether the key's mod_revision must equal `notAfter`, so that a deleted key stays deleted. */
   readonly isExact?: boolean | undefined;
+  /** Another key, which must be unchanged too. A dry run does not compare it. */
+  readonly requires?: KeyVersion | undefined;
 }
 
 /**
@@ -258,9 +267,10 @@ function hasContent(found: KeyValue | undefined, { content }: ConditionalWrite):
   return found ? found.lease === content?.lease && found.value.equals(content.value) : !content;
 }
 
-function sizeOf({ key, content }: ConditionalWrite): number {
+function sizeOf({ key, content, requires }: ConditionalWrite): number {
+  const keyBytes = 4 * key.length + (requires?.key.length ?? 0);
   // A nested write has its value twice: once in the comparison and once in the put.
-  return WRITE_BYTES + 4 * key.length + 2 * (content?.value.length ?? 0);
+  return WRITE_BYTES + keyBytes + 2 * (content?.value.length ?? 0);
 }
 
 /**
@@ -280,10 +290,11 @@ function changeOf({ key, content }: ConditionalWrite): RequestOp {
   return content ? operation.put({ key, ...content }) : operation.deleteRange({ key });
 }
 
-function guardOf({ key, notAfter, isExact = false }: ConditionalWrite): Compare[] {
-  if (notAfter === undefined) return [];
-  if (isExact) return [compare(key, 'modRevision', '=', notAfter)];
-  return [compare(key, 'modRevision', '<', notAfter + 1)];
+function guardOf({ key, notAfter, isExact = false, requires }: ConditionalWrite): Compare[] {
+  const other = requires ? [compare(requires.key, 'modRevision', '=', requires.modRevision)] : [];
+  if (notAfter === undefined) return other;
+  if (isExact) return [compare(key, 'modRevision', '=', notAfter), ...other];
+  return [compare(key, 'modRevision', '<', notAfter + 1), ...other];
 }
 
 function resultOf({ response }: ResponseOp): OperationResult {

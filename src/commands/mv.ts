@@ -20,7 +20,7 @@ const FLAGS = {
 export default class Mv extends ClientCommand<typeof FLAGS> {
   static override summary = 'Renames a key, or all keys with a prefix';
   static override description =
-    'Copies all keys as "cp" does, and then deletes each old key that still equals its copy. Both names exist briefly, so the value is never missing. If the command is interrupted, you can run it again. The exit code is 7 if another client changed or deleted a key meanwhile; that key is named, and it and its copy stay as they are.';
+    'Copies all keys as "cp" does, and then deletes each old key that still equals its copy. An old key whose copy is changed or deleted meanwhile stays. Both names exist briefly, so the value is never missing. If the command is interrupted, you can run it again. The exit code is 7 if another client changed or deleted a key meanwhile; that key is named, and it and its copy stay as they are.';
   static override knownAs = [
     'rename|renamenx|move|ren KEY NEW_KEY',
     'mv|move|rename FOLDER NEW_FOLDER -r|-R|--recursive => FOLDER NEW_FOLDER --prefix',

@@ -6,7 +6,7 @@ import { type OperationOptions, runStep } from '../../base/operation.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Shortfall } from '../../base/shortfall.js';
 import { ToolError } from '../../base/tool-error.js';
-import { bulkWrite, type WriteOutcome } from '../../client/bulk-write.js';
+import { bulkWrite, type KeyVersion, type WriteOutcome } from '../../client/bulk-write.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { Packer } from '../../client/packer.js';
@@ -22,6 +22,7 @@ import { Completeness } from '../sources/completeness.js';
 import type { KeySource } from '../sources/source.js';
 import type { ObjectWrites } from './object-writes.js';
 import { PlanLeases } from './plan-leases.js';
+import { type BulkWrite, deleteWhileCopied, type FindChanged } from './remote-copies.js';
 import { Undo } from './undo.js';
 import type { CheckedWrite, WriteCheck } from './write-check.js';
 import { FLAG_REMEDIES, type Remedies, type WritePolicy } from './write-policy.js';
@@ -43,7 +44,8 @@ import {
  *   incomplete source, and the policy does not settle it, nothing is written.
  * - A key that is attached to a lease, such as a lock, is not detached from it, unless the policy
  *   allows that.
- * - A key is written only if nobody has changed it since the plan saw it.
+ * - A key is written only if nobody has changed it since the plan saw it, nor the key that the write
+ *   depends on, such as the copy of an original that is deleted.
  * - A key is read again afterwards, to notice a client that overwrites or deletes it again.
  *
  * The revisions of all writes are collected into a `revert` command that undoes them.
@@ -232,6 +234,8 @@ export class Writer {
   readonly #undo = new Undo((prefix) => this.#mayRead(prefix));
   readonly #leases: PlanLeases;
   #objectWrites: ObjectWrites | undefined;
+  /** Set if the keys that the writes require are in another cluster. */
+  #findChangedElsewhere: FindChanged | undefined;
 
   constructor(plan: WritePlan, options: ApplyOptions, progress: Progress, report: WriteReport) {
     this.#plan = plan;
@@ -285,10 +289,12 @@ export class Writer {
 
   /**
    * Carries out a further plan in another cluster, with the same report, as `mv` between clusters
-   * does.
+   * does. The keys that its writes require are those of this writer's cluster.
    */
   elsewhere(plan: WritePlan, cluster: ApplyOptions): Promise<void> {
-    return new Writer(plan, { ...this.#options, ...cluster }, this.#progress, this.report).run();
+    const writer = new Writer(plan, { ...this.#options, ...cluster }, this.#progress, this.report);
+    writer.#findChangedElsewhere = (versions) => this.#findChanged(versions);
+    return writer.run();
   }
 
   /** Reads a key, and the revision of the cluster. */
@@ -306,15 +312,21 @@ export class Writer {
     const { isDryRun } = this.report;
     /** The mod_revision that each written key should have; 0 if it was deleted. */
     const unchecked = new Map<KeyText, number>();
-    const transactions = bulkWrite(this.#allowed(batches, reasons), {
-      kv,
-      lease,
-      isDryRun,
-      dropsLostLeases: this.policy.lostLeases === 'drop',
-      callOptions: () => this.#callOptions(),
-      supplyLease: (id, key) => this.#leases.grant(id, key),
-      isAnotherLease: (id, seconds) => this.#leases.isAnother(id, seconds),
-    });
+    const write: BulkWrite = (writes) =>
+      bulkWrite(writes, {
+        kv,
+        lease,
+        isDryRun,
+        dropsLostLeases: this.policy.lostLeases === 'drop',
+        callOptions: () => this.#callOptions(),
+        supplyLease: (id, key) => this.#leases.grant(id, key),
+        isAnotherLease: (id, seconds) => this.#leases.isAnother(id, seconds),
+      });
+    const allowed = this.#allowed(batches, reasons);
+    const transactions =
+      this.#findChangedElsewhere && !isDryRun
+        ? deleteWhileCopied(allowed, write, this.#findChangedElsewhere)
+        : write(allowed);
     for await (const outcomes of transactions) {
       if (!isDryRun) this.#noteWritten(outcomes, unchecked);
       await this.record(
@@ -476,10 +488,7 @@ export class Writer {
 
   /** Finds the written keys that another client, or the end of their lease, has changed since. */
   async #readBack(unchecked: Map<KeyText, number>, reasons?: Reasons): Promise<void> {
-    const found = this.#readAll([...unchecked.keys()].map(keyBytes), (keys) => ({
-      success: keys.map((key) => operation.range({ key, keysOnly: true })),
-    }));
-    for await (const some of found) {
+    for await (const some of this.#readAll([...unchecked.keys()].map(keyBytes), withoutValues)) {
       const outcomes = some
         .filter(([key, now]) => (now?.modRevision ?? 0) !== unchecked.get(keyText(key)))
         .map(
@@ -488,6 +497,14 @@ export class Writer {
       await this.record(outcomes, reasons);
     }
     unchecked.clear();
+  }
+
+  async #findChanged(versions: readonly KeyVersion[]): Promise<Set<KeyVersion>> {
+    const keys = versions.map(({ key }) => key);
+    const found = (await Array.fromAsync(this.#readAll(keys, withoutValues))).flat();
+    return new Set(
+      versions.filter(({ modRevision }, at) => modRevision !== (found[at]?.[1]?.modRevision ?? 0)),
+    );
   }
 
   /** Reads keys in as few transactions as the server's limits allow. */
@@ -548,6 +565,10 @@ async function sourceShortfalls(source: KeySource): Promise<Shortfall[]> {
     ({ kind, text }) =>
       kind !== 'unusable-backup' && kind !== 'stale-database' && !doubts.includes(text),
   );
+}
+
+function withoutValues(keys: readonly Buffer[]): Partial<TxnRequest> {
+  return { success: keys.map((key) => operation.range({ key, keysOnly: true })) };
 }
 
 /** Returns the live lease from which a write would detach its key, if there is one. */

@@ -9,22 +9,23 @@ import { decodeValue } from '../decoding/decode-value.js';
 import { valueAt } from '../decoding/object-fields.js';
 import { requireSound } from '../sources/completeness.js';
 import { LastingState } from '../sources/lasting-state.js';
-import { type KeySource, prefixRange } from '../sources/source.js';
+import { showSameKeys } from '../sources/shared-keys.js';
+import { type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
 import type { ApplyOptions, WritePlan, Writer } from './apply-plan.js';
 import { isSameCluster } from './same-cluster.js';
 import { inBatches, isAsWanted, type StatePair, type Step, stepToState } from './state-steps.js';
 
 /*
  * Makes the plans of `cp` and `mv`. A rename copies all keys, and then deletes each original that
- * still equals its copy. So at every moment each value is stored under its old key, its new key or
- * both, and an interrupted rename can be repeated.
+ * still equals its copy, on the condition that neither has changed. So each value is stored under its
+ * old key, its new key or both, and an interrupted rename can be repeated.
  */
 
 /** The progress of the comparison is reported after this many keys. */
 const REPORTED_KEYS = 500;
 const REMOVAL_REASONS = {
   kept: 'has no equal copy, and is not deleted',
-  newer: 'was changed meanwhile, and is not deleted',
+  newer: 'stays, because it or its copy was changed meanwhile',
   'changed-again': 'was deleted, but another client has written it again',
 };
 
@@ -73,14 +74,11 @@ export interface CopyPlan extends WritePlan {
  */
 export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
   const { from, to, source, origin, isDryRun } = options;
-  const isOverlapping = overlaps(options);
-  if (isOverlapping && !source) throw overlapError(options);
+  if (overlaps(options) && !source) throw overlapError(options);
   const pairs = pairsNow(options);
   await requireCopyable(pairs(), options);
-  // Different endpoints may belong to one cluster. The test for that may write, so it comes last, and
-  // only for a rename, because nothing else deletes keys.
-  const ends = isOverlapping && origin && { source: origin, target: options, mayWrite: !isDryRun };
-  if (ends && (await isSameCluster(ends))) throw overlapError(options);
+  // This test may write, so it comes last, and only for a rename, because nothing else deletes keys.
+  const unchecked = origin && source && (await requireOtherKeys({ ...options, origin, source }));
   if (source) await requireSound(source);
 
   const copy = (writer: Writer): Promise<void> => {
@@ -102,12 +100,21 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
       } as const;
       if (pair.before === undefined)
         return pair.after && copier.hasWritten(pair.after.modRevision) ? gone : undefined;
-      const wouldBeCopied = isDryRun && !notCopied.has(keyText(Buffer.concat([to, pair.key])));
+      const copyKey = Buffer.concat([to, pair.key]);
+      const wouldBeCopied = isDryRun && !notCopied.has(keyText(copyKey));
       if (!wouldBeCopied && !(await isAsWanted(pair, copier))) return { key, result: 'kept' };
-      const notAfter = pair.before.modRevision;
-      // The end of a lease takes the copy too.
-      const ifGone = pair.before.lease === 0n ? gone : undefined;
-      return { key, content: undefined, notAfter, isChecked: true, isMove: true, ifGone };
+      const { value, lease, modRevision } = pair.before;
+      return {
+        key,
+        content: undefined,
+        notAfter: modRevision,
+        requires: { key: copyKey, modRevision: pair.after?.modRevision ?? 0 },
+        original: { value, lease },
+        isChecked: true,
+        isMove: true,
+        // The end of a lease takes the copy too.
+        ifGone: lease === 0n ? gone : undefined,
+      };
     };
     return writer.keys(inBatches(pairsNow(options)(), removalOf), REMOVAL_REASONS);
   };
@@ -117,6 +124,7 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
     source,
     async write(writer) {
       const { report } = writer;
+      if (unchecked) report.unchecked.add(unchecked);
       await copy(writer);
       if (writer.isRehearsal) return;
       done.copied = report.count('written', 'unchanged');
@@ -160,6 +168,35 @@ function overlaps({ from, to, isPrefix }: CopyOptions): boolean {
   return isPrefix ? startsWith(from, to) || startsWith(to, from) : from.equals(to);
 }
 
+/**
+ * Different addresses may be of one cluster, and may show its keys under different names.
+ * @returns the question that a dry run has to leave open, if there is one
+ * @throws ToolError if the old and the new keys are the same, or some of them
+ */
+async function requireOtherKeys(
+  options: CopyOptions & { readonly origin: Cluster; readonly source: KeySource },
+): Promise<string | undefined> {
+  const { from, to, source, cluster, origin, isDryRun } = options;
+  const isOneCluster = () =>
+    isSameCluster({ source: origin, target: options, mayWrite: !isDryRun });
+  if (overlaps(options)) {
+    if (await isOneCluster()) throw overlapError(options);
+    return undefined;
+  }
+  const originals = { source, range: rangeOf(from, options) };
+  if (!(await showSameKeys(originals, { source: cluster, range: rangeOf(to, options) })))
+    return undefined;
+  const claim = `${shownKey(to)} at the target has the very keys of ${shownKey(from)}`;
+  if (!(await isOneCluster())) return isDryRun ? `whether ${claim}` : undefined;
+  throw new ToolError('invalid-argument', `${claim}. Nothing was changed.`, {
+    hint: 'both addresses are of one cluster, and one of them shows its keys under other names, as a proxy with --namespace does',
+  });
+}
+
+function rangeOf(key: Buffer, { isPrefix }: CopyOptions): SourceRange {
+  return isPrefix ? prefixRange(key) : { key, rangeEnd: EMPTY_BYTES };
+}
+
 function overlapError({ from, to, isPrefix, origin }: CopyOptions): ToolError {
   const detour = isPrefix ? 'use an intermediate prefix that is outside both' : undefined;
   const hint = origin ? 'the source and the target are the same cluster' : detour;
@@ -174,10 +211,9 @@ function overlapError({ from, to, isPrefix, origin }: CopyOptions): ToolError {
  * fixes the revisions of both sides, so every call yields the same pairs, or throws.
  */
 function pairsNow(options: CopyOptions): () => AsyncIterable<StatePair> {
-  const { cluster, source, from, to, isPrefix } = options;
+  const { cluster, source, from, to } = options;
   const below = (side: KeySource, key: Buffer, revision?: number) => {
-    const range = isPrefix ? prefixRange(key) : { key, rangeEnd: EMPTY_BYTES };
-    const state = new LastingState(side, { range, revision });
+    const state = new LastingState(side, { range: rangeOf(key, options), revision });
     return async function* (): AsyncGenerator<KeyValue> {
       for await (const each of state.exactKeys())
         yield { ...each, key: each.key.subarray(key.length) };

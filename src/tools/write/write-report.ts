@@ -1,10 +1,11 @@
 import { counted } from '../../base/counted.js';
 import { requireNoShortfall, type Shortfall, type ShortfallKind } from '../../base/shortfall.js';
 import { shownKey } from '../../base/shown-key.js';
-import type { ConditionalWrite, WriteResult } from '../../client/bulk-write.js';
+import type { WriteResult } from '../../client/bulk-write.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RestorePlan } from '../kubernetes/objects/object-restore-plan.js';
 import type { RestoreResult } from '../kubernetes/objects/object-writer.js';
+import type { Removal } from './remote-copies.js';
 import { type Remedies, stopsPlan, type WritePolicy, withRemedy } from './write-policy.js';
 
 /*
@@ -43,7 +44,7 @@ const INCOMPLETE: readonly ShortfallKind[] = [
 
 const CONFLICTS: readonly KeyResult[] = ['kept', 'newer', 'held', 'changed-again'];
 
-export interface PlannedWrite extends ConditionalWrite {
+export interface PlannedWrite extends Removal {
   /**
    * Whether the write skips the checks for Kubernetes objects in `object-writes.ts`, because the
    * plan has made its own checks or the user has waived them.

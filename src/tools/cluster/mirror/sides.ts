@@ -1,6 +1,7 @@
 import { joinKeys, type KeyPair } from '../../../base/key-join.js';
 import type { Random } from '../../../base/platform/random/random.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { showSameKeys } from '../../sources/shared-keys.js';
 import { keyPages, type PageRequest } from '../../sources/source.js';
 import { isRefusal, MirrorError } from './errors.js';
 import type { KeyMap } from './key-map.js';
@@ -61,17 +62,33 @@ export function mirroredPairs(
 }
 
 /**
- * Refuses a mirror within one cluster that would copy its own copies again.
+ * Refuses a mirror within one cluster that would copy its own copies again, or take the originals for
+ * extra keys of the destination.
  * @throws MirrorError
  */
 export async function refuseLoop(sides: Sides): Promise<void> {
   const { keys, checkpointKey } = sides;
   const readsOwnWrites = keys.overlaps || (checkpointKey && keys.isCopied(checkpointKey));
-  if (!readsOwnWrites || !(await isOneCluster(sides))) return;
+  if (!(readsOwnWrites || (await seemToShareKeys(sides))) || !(await isOneCluster(sides))) return;
   throw new MirrorError(
     'the source and the destination are the same cluster',
-    'within one cluster, --dest-prefix and --checkpoint must be outside --prefix, and --prefix outside --dest-prefix',
+    readsOwnWrites
+      ? 'within one cluster, --dest-prefix and --checkpoint must be outside --prefix, and --prefix outside --dest-prefix'
+      : 'one of them shows the keys of the other under other names, as a proxy with --namespace does',
   );
+}
+
+async function seemToShareKeys(sides: Sides): Promise<boolean> {
+  const { source, destination, keys } = sides;
+  const copies = { source: destination, range: keys.destinationRange };
+  return (await mayShareId(sides)) && showSameKeys({ source, range: keys.range }, copies);
+}
+
+async function mayShareId({ source, destination, keys }: Sides): Promise<boolean> {
+  const { clusterId: one } = await source.header(keys.range.key);
+  const { clusterId: other } = await destination.header(keys.destinationRange.key);
+  // Proxies may leave the id out.
+  return one === other || one === 0n || other === 0n;
 }
 
 /**
@@ -87,11 +104,9 @@ export async function canCopyLeases(sides: Sides): Promise<boolean> {
  * because all clusters that were started with the same peer URLs have the same id. So a lease is
  * granted in the destination and looked up in the source, which needs no permission.
  */
-async function isOneCluster({ source, destination, keys, random }: Sides): Promise<boolean> {
-  const { clusterId: one } = await source.header(keys.range.key);
-  const { clusterId: other } = await destination.header(keys.destinationRange.key);
-  // Proxies may leave the id out.
-  if (one !== other && one !== 0n && other !== 0n) return false;
+async function isOneCluster(sides: Sides): Promise<boolean> {
+  const { source, destination, random } = sides;
+  if (!(await mayShareId(sides))) return false;
   const ID = (random.bytes(8).readBigUInt64BE() >> 1n) | 1n;
   await grantLease(destination, ID, PROBE_SECONDS);
   const isShared = (await source.leaseSeconds(ID)) !== undefined;
