@@ -21,7 +21,7 @@ import { DoubtfulChangesError } from '../tools/write/recovery/earlier-runs.js';
 export default class Undelete extends SourceCommand<typeof UNDELETE_FLAGS> {
   static override summary = 'Restores deleted keys or Kubernetes objects';
   static override description =
-    'Restores the keys that existed at --rev or --time and are gone now, with the values and leases they had then. A key means that key; a prefix has --prefix or ends with "/". Without a revision or time, reverts the last deletion of the key, or the last series of deletions below the prefix, or reads the latest state of a single --from; if that is from after the deletion, its history and older backups are searched. If a key exists with other content, a lease is gone or the source is incomplete, nothing is written, unless a flag decides that. Says where the keys come from, and asks if they may be outdated. Reports what else was deleted in the same action. If the command is interrupted, you can run it again. --since restores everything that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects are restored with their UIDs and their dependents, in an order that running controllers accept. The exit code is 1 if nothing matches, and 7 if a key or an object is not back.';
+    'Restores the keys that existed at --rev or --time and are gone now, with the values and leases they had then. A key means that key; a prefix has --prefix or ends with "/". Without a revision or time, reverts the last deletion of the key, or the deletions since the last write below the prefix, or reads the latest state of a single --from; if that is from after the deletion, its history and older backups are searched. If older deletions could be meant too, or the cluster has later values than --from, it lists the choices and exits with 128. If a key exists with other content, a lease is gone or the source is incomplete, nothing is written, unless a flag decides that. Says where the keys come from, and asks if they may be outdated. Reports what else was deleted in the same action. If the command is interrupted, you can run it again. --since and --start-rev restore everything that was deleted from a time or a revision on. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects are restored with their UIDs and their dependents, in an order that running controllers accept. The exit code is 1 if nothing matches, and 7 if a key or an object is not back.';
   static override knownAs = [
     'restore|recover|unrm|undel|resurrect [KEY] => KEY # To restore a deleted key',
     'restore|recover|undelete KIND NAME => --kind KIND --name NAME',
@@ -70,7 +70,7 @@ export default class Undelete extends SourceCommand<typeof UNDELETE_FLAGS> {
     await this.withSession((session) =>
       runUndelete(undeletion, this.readerOf(session)).catch((error: unknown) => {
         throw error instanceof DoubtfulChangesError
-          ? undeleteDoubt(error, input, this.terminal)
+          ? undeleteDoubt(error, input, asked, this.terminal)
           : error;
       }),
     );

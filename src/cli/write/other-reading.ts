@@ -1,7 +1,7 @@
 import { emptiedIn } from '../../base/command-variables.js';
 import type { Flags } from '../../base/flags/declaration.js';
 import { repeatedValue } from '../../base/flags/secret-flags.js';
-import type { DoubtfulChangesError } from '../../tools/write/recovery/earlier-runs.js';
+import type { DoubtfulChangesError, Reading } from '../../tools/write/recovery/earlier-runs.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import type { CommandLine } from '../args/flag-set.js';
 import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
@@ -9,7 +9,7 @@ import { badArguments, type CommandFailure } from '../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { commandLine, connectionFlags } from './undo-command.js';
 
-interface Reading {
+interface ChangedLine {
   readonly positionals: readonly string[];
   readonly added?: readonly string[];
   /** The names of the user's flags that are left out. */
@@ -24,7 +24,7 @@ export function lineOfReading(
   command: string,
   declared: Flags,
   input: CommandLine,
-  { positionals, added = [], without = [] }: Reading,
+  { positionals, added = [], without = [] }: ChangedLine,
   { environment }: Terminal,
 ): string {
   const all: Flags = { ...GLOBAL_FLAGS, ...declared };
@@ -46,10 +46,11 @@ export function lineOfReading(
 /** Returns the refusal of changes that are in doubt, with a command line for each reading. */
 export function doubtFailure(
   { message, readings }: DoubtfulChangesError,
-  lineOf: (run: RevisionRun, added: readonly string[]) => string,
+  lineOf: (run: RevisionRun, added: readonly string[], reading: Reading) => string,
 ): CommandFailure {
-  const lines = readings.map(
-    ({ purpose, run, isGuess }) => `To ${purpose}:\n  ${lineOf(run, isGuess ? ['--dry-run'] : [])}`,
-  );
+  const lines = readings.map((reading) => {
+    const { purpose, run, isGuess, flags = [] } = reading;
+    return `To ${purpose}:\n  ${lineOf(run, isGuess ? [...flags, '--dry-run'] : flags, reading)}`;
+  });
   return badArguments(`${message}. Nothing was changed.`, { hint: lines.join('\n') });
 }

@@ -1,8 +1,4 @@
-import { etcdkitLine } from '../../base/command-variables.js';
-import { counted } from '../../base/counted.js';
-import { prefixEnd } from '../../base/key-range.js';
 import { isLatest } from '../../base/recovery-target.js';
-import { shownKey } from '../../base/shown-key.js';
 import { withOtherBackupHint } from '../../tools/backup/backup-error.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import { isJoined } from '../../tools/sources/abilities.js';
@@ -11,20 +7,18 @@ import type { SourceRequest } from '../../tools/sources/open/open-source.js';
 import { abandonedTimelines } from '../../tools/sources/open/stored-history.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import type { WantedState } from '../../tools/sources/time/time-report.js';
-import type { EarlierDeletions } from '../../tools/write/recovery/deletion-series.js';
 import { requireNoneDropped } from '../../tools/write/recovery/dropped-keys.js';
+import type { SpanEnds } from '../../tools/write/recovery/runs-between.js';
 import {
   chooseUndeletion,
   requireLatestState,
 } from '../../tools/write/recovery/undelete-choice.js';
-import { revertWords } from '../../tools/write/undo.js';
 import type { CommandLine } from '../args/flag-set.js';
-import type { Period } from '../args/time-flags.js';
 import { selectionScope } from '../kubernetes/selection-flags.js';
 import { noticesOn } from '../sources/named-source.js';
 import { connectedRequest, type Reader, withOpenKeys } from '../sources/open-keys.js';
 import { type Dialogue, runRecovery } from './run-recovery.js';
-import { type WriteTarget, writeTarget } from './write-target.js';
+import { writeTarget } from './write-target.js';
 
 const NOTHING_NEW =
   'If that state is from after the loss, --time, --rev or the name of a backup chooses an earlier one.\n';
@@ -36,7 +30,7 @@ export interface Undeletion extends Pick<Dialogue, 'stateView'> {
   /** The source, if the user has named exactly one. */
   readonly location: string | undefined;
   readonly wanted: WantedState;
-  readonly period: Period;
+  readonly period: Omit<SpanEnds, 'last'>;
   readonly range: SourceRange;
   readonly selection: Selection | undefined;
   /**
@@ -63,7 +57,8 @@ export async function runUndelete(asked: Undeletion, reader: Reader): Promise<vo
   const scope = selection ? selectionScope(selection) : range;
 
   const undeleteFrom = async (source: KeySource): Promise<void> => {
-    if (location !== undefined && asked.period.since === undefined) requireLatestState(source);
+    const { since, first } = asked.period;
+    if (location !== undefined && !since && !first) requireLatestState(source);
     const opened = await writeTarget(await session.at(place), input, terminal, scope);
     // Without `--from` and `--to`, the source is the cluster itself.
     const target = request || place ? opened : { ...opened, cluster: source };
@@ -86,9 +81,8 @@ export async function runUndelete(asked: Undeletion, reader: Reader): Promise<vo
         onNotice: noticesOn(terminal),
       });
       const dialogue = { stateView: asked.stateView, namesBackups: request !== undefined };
-      const { earlier, cutAt } = recovery;
+      const { cutAt } = recovery;
       const report = await runRecovery(recovery, target, dialogue).finally(() => {
-        if (earlier) terminal.error(earlierText(earlier, range, target));
         if (cutAt) terminal.error(cutText(cutAt));
       });
       if (report.written > 0) return;
@@ -104,21 +98,4 @@ export async function runUndelete(asked: Undeletion, reader: Reader): Promise<vo
 
 function cutText(revision: number): string {
   return `The deletions may have begun before revision ${revision}, where the history begins; --from with a backup restores earlier ones\n`;
-}
-
-/** Names the keys that were deleted before the restored series, and says how to restore them too. */
-function earlierText(
-  { count, example, revisions, stateBeforeGap }: EarlierDeletions,
-  { key, rangeEnd }: SourceRange,
-  { connection, sourceFlags, variables }: WriteTarget,
-): string {
-  const keys = prefixEnd(key).equals(rangeEnd) ? { key, isPrefix: true } : {};
-  const words = revertWords(revisions, { ...keys, connection: [...sourceFlags, ...connection] });
-  const lines = [
-    `Deleted earlier, and not restored: ${counted(count, 'key')} (${shownKey(example)}${count > 1 ? ', ...' : ''})`,
-    revisions.length > 0 && `to restore them too: ${etcdkitLine(words, variables)}`,
-    stateBeforeGap &&
-      `--rev ${stateBeforeGap} restores those whose deletion is in a gap of the history`,
-  ];
-  return lines.map((line) => (line ? `${line}\n` : '')).join('');
 }

@@ -1,18 +1,13 @@
-import { boolFlag } from '../../base/flags/declaration.js';
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import { ALL_KEYS, type SourceRange } from '../../tools/sources/source.js';
 import type { DoubtfulChangesError } from '../../tools/write/recovery/earlier-runs.js';
+import type { SpanEnds } from '../../tools/write/recovery/runs-between.js';
 import type { ParsedArguments } from '../args/flag-set.js';
 import { PREFIX_SWITCH } from '../args/grammar.js';
 import { meansPrefix } from '../args/key-or-prefix.js';
 import { keyRange } from '../args/key-range.js';
-import {
-  type Period,
-  periodOf,
-  requireAtMostOne,
-  sinceFlag,
-  timeFlag,
-} from '../args/time-flags.js';
+import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../args/time-flags.js';
 import { badArguments, type CommandFailure } from '../exit.js';
 import { withNamedObject } from '../kubernetes/named-object.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-flags.js';
@@ -34,6 +29,9 @@ export const UNDELETE_FLAGS = {
   exact: boolFlag('restore only this key, even if it ends with "/"'),
   'from-key': boolFlag('restore all keys from this one on'),
   since: sinceFlag('restore what was deleted after this time, with its last value'),
+  'start-rev': valueFlag('uint', '0', 'restore what was deleted from this revision on', {
+    ifRepeated: 'refuse',
+  }),
   until: timeFlag('with --since: skip keys that were deleted after this time'),
   ...WRITE_FLAGS,
   ...INCOMPLETE_FLAG,
@@ -64,7 +62,7 @@ interface UndeleteArguments {
   readonly selection: Selection | undefined;
   /** The arguments, except one such as `deployment/web`, which has become part of `selection`. */
   readonly positionals: readonly string[];
-  readonly period: Period;
+  readonly period: Omit<SpanEnds, 'last'>;
   /** The source, if `--from` is given exactly once. */
   readonly location: string | undefined;
 }
@@ -74,8 +72,8 @@ export function undeleteArguments(input: UndeleteInput): UndeleteArguments {
   const { flags, given } = input;
   requireAtMostOne(
     given,
-    ['since', 'rev'],
-    ['since', 'time'],
+    ['since', 'start-rev', 'rev'],
+    ['since', 'start-rev', 'time'],
     ['prefix', 'exact'],
     ['prefix', 'from-key'],
   );
@@ -87,7 +85,7 @@ export function undeleteArguments(input: UndeleteInput): UndeleteArguments {
   return {
     selection,
     positionals,
-    period: periodOf(flags),
+    period: { ...periodOf(flags), first: Number(flags['start-rev']) || undefined },
     location: flags.from.length === 1 ? flags.from[0] : undefined,
   };
 }
@@ -97,17 +95,20 @@ export function undeleteArguments(input: UndeleteInput): UndeleteArguments {
  * @throws CommandFailure if the command line does not say what to bring back
  */
 export function undeleteRange({ flags }: UndeleteInput, asked: UndeleteArguments): SourceRange {
-  const { selection, location } = asked;
+  const { selection, location, period } = asked;
   const [key, end, surplus] = asked.positionals;
   // Without a revision, a time or a single `--from`, the command has to search the history for a
   // deletion. It then needs a key or the name of an object to search for.
   const hasState =
-    flags.rev !== 0 || flags.time !== '' || flags.since !== '' || location !== undefined;
+    flags.rev !== 0 || flags.time !== '' || !!(period.since ?? period.first ?? location);
   if (selection !== undefined) {
     if (key !== undefined)
       throw badArguments('--namespace, --kind and --name cannot be used with a prefix');
-    if (!hasState) requireNamed(selection);
-    return ALL_KEYS;
+    if (hasState || namesDeletion(asked)) return ALL_KEYS;
+    const flag = selection.content === undefined ? '--kind' : '--selector';
+    throw badArguments(`${flag} needs --name, or --rev: the revision before the deletion`, {
+      hint: TIME_HINT,
+    });
   }
   if (key === undefined || surplus !== undefined) {
     throw badArguments('undelete needs a prefix and an optional range_end', {
@@ -127,28 +128,36 @@ export function undeleteRange({ flags }: UndeleteInput, asked: UndeleteArguments
   return keyRange(key, end, { prefix, 'from-key': flags['from-key'] });
 }
 
-/** Returns the refusal of a command line that is in doubt, with the state before each reading. */
+/** The flags that settle what another one does, and so cannot stand beside it. */
+const SETTLED_BY: Readonly<Record<string, readonly string[]>> = {
+  '--keep-existing': ['keep-existing', 'overwrite'],
+  '--skip-lost-leases': ['skip-lost-leases', 'with-leases', 'without-leases'],
+  '--allow-incomplete': ['allow-incomplete'],
+};
+
+/** Returns the refusal of a command line that is in doubt, with a line for each reading. */
 export function undeleteDoubt(
   error: DoubtfulChangesError,
   input: UndeleteInput,
+  asked: UndeleteArguments,
   terminal: Terminal,
 ): CommandFailure {
-  const { positionals } = input;
-  return doubtFailure(error, ({ first }, more) => {
-    const reading = {
-      positionals,
-      added: [`--rev=${first - 1}`, ...more],
-      without: ['since', 'time', 'until'],
-    };
-    return lineOfReading('undelete', UNDELETE_FLAGS, input, reading, terminal);
+  const { positionals, given } = input;
+  return doubtFailure(error, ({ first }, more, { takesDeletions, isOwnHistory }) => {
+    const start = takesDeletions ? `--start-rev=${first}` : `--rev=${first - 1}`;
+    // Where it can, the line finds the deletion by itself: `first` is only one of its revisions.
+    const starts = isOwnHistory && namesDeletion(asked) ? [] : [start];
+    const unsettled = more.filter((flag) => !SETTLED_BY[flag]?.some((name) => given.has(name)));
+    const ofSources = isOwnHistory ? ['from', 'wal-dir', 'with-leases'] : [];
+    const without = ['since', 'time', 'until', ...ofSources];
+    const line = { positionals, added: [...starts, ...unsettled], without };
+    return lineOfReading('undelete', UNDELETE_FLAGS, input, line, terminal);
   });
 }
 
-/** @throws CommandFailure unless the selection names an object, a release or a whole namespace */
-function requireNamed({ namespaces, names, content }: Selection): void {
-  if (names.length + (content?.releases ?? namespaces).length > 0) return;
-  const flag = content === undefined ? '--kind' : '--selector';
-  throw badArguments(`${flag} needs --name, or --rev: the revision before the deletion`, {
-    hint: TIME_HINT,
-  });
+/** Whether the history can be searched for the deletion: of a key, an object, a release or a namespace. */
+function namesDeletion({ selection, positionals }: UndeleteArguments): boolean {
+  if (selection === undefined) return positionals[0] !== '';
+  const { namespaces, names, content } = selection;
+  return names.length + (content?.releases ?? namespaces).length > 0;
 }

@@ -1,7 +1,9 @@
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { prefixRange } from '../../../src/index.js';
 import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
 import { change, contentsOf } from '../../tools/cluster/mirror/scene.js';
+import { lineFor } from '../../tools/write/site.js';
 import { PERSON } from '../actions/support.js';
 import { backedUp } from '../sources/support.js';
 import { output } from '../time/support.js';
@@ -57,30 +59,108 @@ describe.skipIf(!hasRealEtcd)('with the backups of a context', () => {
     expect(await contents()).toEqual(ALL);
   });
 
-  it('without times, a series begins after the last write', async () => {
-    const { untimed, change, contents } = await start();
-    await change('a/1', 'a/5=new', 'a/3', 'b=other', 'a/2', 'a/4');
-    const { exitCode, stderr } = await untimed('undelete a/');
-    expect([exitCode, await contents()]).toEqual([0, [...ALL.slice(1), 'a/5=new']]);
-    expect(stderr).toContain('Deleted earlier, and not restored: 1 key (a/1)');
-  });
-
-  it('the deletion of a whole prefix is an event of its own', async () => {
+  it('so does what it has deleted on a busy cluster, and by directories', async () => {
     const { cluster, untimed, change, contents } = await start();
-    await change('a/1');
-    await cluster.client.kv.deleteRange({ key: 'a/', rangeEnd: 'a0' });
+    await change('a/x/1=1', 'a/x/2=2');
+    await cluster.client.kv.deleteRange(prefixRange('a/x/'));
+    for (const key of KEYS) {
+      await Promise.all(Array.from({ length: 260 }, () => change('b=other')));
+      await change(key);
+    }
     await output(untimed('undelete a/'));
-    expect(await contents()).toEqual(ALL.slice(1));
+    expect(await contents()).toEqual([...ALL, 'a/x/1=1', 'a/x/2=2']);
   });
 
-  it('deletions that a compaction has cut off from a series are named', async () => {
-    const { cluster, run, change, contents } = await start();
-    await change('a/1', 'a/2');
-    await cluster.compact();
-    await change('a/3', 'a/4');
-    const { stderr } = await run('undelete a/');
-    const [, flag] = /not restored: 2 keys .*\n(--rev \d+)/.exec(stderr) ?? [];
-    await output(run(`undelete a/ ${flag}`));
+  /** `all` stands for the deletion of the prefix by one request. */
+  async function after(steps: string) {
+    const site = await start();
+    for (const step of steps.split(' ')) {
+      if (step === 'all') await site.cluster.client.kv.deleteRange(prefixRange('a/'));
+      else if (step === 'compact') await site.cluster.compact();
+      else await site.change(step);
+    }
+    return site;
+  }
+
+  describe.each([
+    ['a write in the middle of the deletions', 'a/1 a/4=other a/4=good a/3 b=other a/2 a/4', 1],
+    ['a deletion before that of the prefix', 'a/1 all', 1],
+    ['a compaction in the middle of the deletions', 'a/1 a/2 compact a/3 a/4', 2],
+    ['a second deletion of a prefix that was partly back', 'all a/3=good a/4=good all', 2],
+  ])('%s leaves the choice', (_, steps, earlier) => {
+    it.each(['only', 'all'])('to restore %s', async (choice) => {
+      const { run, bare, contents } = await after(steps);
+      const { exitCode, stderr } = await run('undelete a/');
+      expect([exitCode, await contents()], stderr).toEqual([128, []]);
+      await output(bare(lineFor(`restore ${choice}`, stderr).replace('etcdkit ', '')));
+      expect(await contents()).toEqual(ALL.slice(choice === 'all' ? 0 : earlier));
+    });
+  });
+
+  it.each([
+    [
+      'an old deletion, a write, and the deletion of the prefix',
+      'a/1 a/4=other a/4=good all',
+      ALL.slice(1),
+    ],
+    ['an old deletion whose key is back', 'a/1 a/1=good a/1 a/2', ALL],
+    ['a compaction before all deletions', 'b=1 compact a/1 a/2', ALL],
+  ])('%s leave no doubt', async (_, steps, restored) => {
+    const { run, contents } = await after(steps);
+    await output(run('undelete a/'));
+    expect(await contents()).toEqual(restored);
+  });
+
+  describe.each([
+    ['a changed key', 'a/1=newer all', ['a/1=newer', ...ALL.slice(1)]],
+    ['a new key', 'a/5=new all', [...ALL, 'a/5=new']],
+    ['a new key that is deleted last', 'a/5=new a/1 a/2 a/3 a/4 a/5', [...ALL, 'a/5=new']],
+  ])('--from does not pass over %s that the cluster knows', (_, steps, later) => {
+    it.each([
+      ['the keys as', '', later],
+      ['the older', ' --overwrite', ALL],
+    ])('and its line restores %s', async (choice, flag, restored) => {
+      const { backups, untimed, bare, contents } = await after(steps);
+      const { exitCode, stderr } = await untimed(`undelete a/ --from=${backups}${flag}`);
+      expect([exitCode, await contents()], stderr).toEqual([128, []]);
+      await output(bare(lineFor(`restore ${choice}`, stderr).replace('etcdkit ', '')));
+      expect(await contents()).toEqual(restored);
+    });
+  });
+
+  it.each([
+    ['no key has changed', 'all'],
+    ['a key has changed back', 'a/1=other a/1=good all'],
+    ['a temporary key has come and gone', 'a/tmp=1 a/tmp all'],
+    ['the later values are compacted', 'a/1=newer all b=1 compact'],
+  ])('--from is taken at its word if %s', async (_, steps) => {
+    const { backups, untimed, contents } = await after(steps);
+    for (const _ of ['first', 'repeated']) await output(untimed(`undelete a/ --from=${backups}`));
+    expect(await contents()).toEqual(ALL);
+  });
+
+  it.each([
+    ['a/1=bad', 0],
+    ['a/new=bad', 0],
+    ['a/1=bad', 3],
+  ])('a revert of %s is not undone by its repetition after a compaction', async (bad, others) => {
+    const { cluster, untimed, change, contents } = await start();
+    const writes = Array.from({ length: others }, () => 'b=other');
+    await change(bad, ...writes);
+    const line = `revert ${bad.split('=')[0]} --yes`;
+    await output(untimed(line));
+    await change(...writes);
+    await cluster.client.kv.compact({ revision: 6 + others });
+    await output(untimed(line), 128);
+    expect(await contents()).toEqual(ALL);
+  });
+
+  it.each([
+    ['the first value of its key', 'compact a/4=bad'],
+    ['a value that is older than the history', 'a/4=good b=1 b=2 compact a/4=bad'],
+  ])('a first revert after a compaction returns to %s', async (_, steps) => {
+    const { untimed, contents } = await after(steps);
+    await output(untimed('revert a/4 --yes'));
     expect(await contents()).toEqual(ALL);
   });
 

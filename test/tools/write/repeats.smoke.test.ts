@@ -256,32 +256,31 @@ describe('a period', () => {
 });
 
 describe('undelete of a prefix', () => {
-  it('takes a series of deletions, and the same one when it is repeated', async () => {
+  it('takes the deletions since the last write, and the same ones when it is repeated', async () => {
     const site = await scene();
-    await site.change('a/4', 'a/1', 'a/5=theirs', 'a/3', 'a/2');
+    await site.change('a/5=theirs', 'a/4', 'a/1');
+    await site.pass(60 * MINUTE);
+    await site.change('a/3', 'a/2');
     await interrupted(site, 'undelete a/');
     await output(site.run('undelete a/'));
-    expect(await site.contents()).toEqual([...ALL.slice(0, 4), 'a/5=theirs']);
-  });
-
-  it('names the deletions before a pause, and the command that restores them', async () => {
-    const site = await scene();
-    await site.change('a/1', 'a/5=newer', 'a/2');
-    await site.pass(MINUTE);
-    await site.change('a/3', 'a/4');
-    const { stderr } = await site.run('undelete a/');
-    expect(await site.contents()).toEqual(['a/3=good', 'a/4=good', 'a/5=newer']);
-    const [, advice] = /not restored: 2 keys .*\nto restore them too: (.*)\n$/.exec(stderr) ?? [];
-    await output(site.run(`${advice} --yes`));
-    expect(await site.contents()).toEqual(ALL.with(4, 'a/5=newer'));
+    expect(await site.contents()).toEqual(ALL.with(4, 'a/5=theirs'));
   });
 
   it('passes over an expired key, and one that was deleted to be replaced', async () => {
     const site = await scene();
-    await site.change('a/lock=1@7', 'a/1', 'a/2', 'a/2=new');
+    await site.change('a/lock=1@7', 'a/2', 'a/2=new', 'a/1');
     await site.client.lease.revoke(7n);
     await site.change('a/3');
     await output(site.run('undelete a/'));
+    expect(await site.contents()).toEqual(ALL.with(1, 'a/2=new'));
+  });
+
+  it('passes over those in the line for all deletions too', async () => {
+    const site = await scene();
+    await site.change('a/lock=1@7', 'a/1', 'a/2', 'a/2=new');
+    await site.client.lease.revoke(7n);
+    await site.change('a/3');
+    await output(site.run(lineFor('restore all 2 keys', await refusal(site, 'undelete a/'))));
     expect(await site.contents()).toEqual(ALL.with(1, 'a/2=new'));
   });
 
@@ -292,7 +291,7 @@ describe('undelete of a prefix', () => {
     await interrupted(site, 'undelete a/');
     await site.client.lease.revoke(7n);
     const line = 'undelete a/ --without-leases';
-    await output(site.run(lineFor('finish', await refusal(site, line))));
+    await output(site.run(lineFor('restore all', await refusal(site, line))));
     expect(await site.contents()).toEqual(ALL);
   });
 
@@ -314,8 +313,8 @@ describe('undelete of a prefix', () => {
     await interrupted(site, 'undelete a/');
     await site.pass(MINUTE);
     await site.change('a/new=1', 'a/new');
-    await output(site.run(lineFor('finish', await refusal(site, 'undelete a/'))));
-    expect(await site.contents()).toEqual(ALL);
+    await output(site.run(lineFor('restore all', await refusal(site, 'undelete a/'))));
+    expect(await site.contents()).toEqual([...ALL, 'a/new=1']);
   });
 });
 

@@ -1,42 +1,28 @@
-import { keyBytes } from '../../../base/bytes.js';
-import { SECOND } from '../../../base/period.js';
-import type { TimeBounds } from '../../../base/time-span.js';
-import { extendTo, glanceAt, partsIn } from '../../sources/abilities.js';
-import { type Chronology, narrowed } from '../../sources/time/chronology.js';
-import { readChronology } from '../../sources/time/read-chronology.js';
+import { type KeyText, keyBytes } from '../../../base/bytes.js';
+import { counted } from '../../../base/counted.js';
+import { shownKey } from '../../../base/shown-key.js';
+import { glanceAt, partsIn } from '../../sources/abilities.js';
+import { inGrowingWindows } from '../../sources/recent-windows.js';
 import { joinedRuns, type RevisionRun } from '../touched-keys.js';
-import { asTyped, begunRunError, findBegunRun } from './earlier-runs.js';
-import { type Commit, readTrail, type TrailChange } from './trail.js';
+import { DoubtfulChangesError, hasPuts, type Reading, textOf } from './earlier-runs.js';
+import { changeBefore } from './repeated-change.js';
+import { type Commit, type Content, readTrail, restores } from './trail.js';
 import { type ChangeSearch, UserChanges } from './user-changes.js';
 
 /*
- * A script deletes the keys of a prefix one at a time, so `undelete PREFIX` means more than the last
- * revision. This file goes back from that to where the series of deletions began. It is a guess where
- * etcd has no times, so the deletions before the series are named.
+ * A script deletes a prefix in many steps, so `undelete PREFIX` takes back all deletions since the last
+ * write below the prefix: the *series*. The history leaves two things open, and the user then chooses:
+ * - Keys from before that write are missing too. It may have come in the middle of the script's work.
+ * - The last request has emptied the prefix, but is not the whole series. It may be a script's last
+ *   step, or a mistake that has nothing to do with the deletions before it.
+ *
+ * One request that has deleted all keys of the last write's state leaves nothing open.
  */
-
-/** Two deletions of a series are at most this far apart. */
-const MAX_PAUSE = { millis: 10 * SECOND, revisions: 1000 };
-/** Where the times do not show how far that is, at most this many revisions may lie between them. */
-const MAX_UNTIMED_REVISIONS = 100;
-/** Each further read of the history reaches this many times as far back. */
-const GROWTH = 4;
-
-/** The keys that were deleted before a series, and are still missing. */
-export interface EarlierDeletions {
-  readonly count: number;
-  readonly example: Buffer;
-  /** Their deletions, apart from those in a gap. */
-  readonly revisions: readonly number[];
-  /** The state before that gap, if some were deleted in one. */
-  readonly stateBeforeGap: number | undefined;
-}
 
 export interface Series {
   readonly runs: readonly RevisionRun[];
   /** Set if the series may have begun before this revision, where the history begins. */
   readonly cutAt?: number | undefined;
-  readonly earlier?: EarlierDeletions | undefined;
 }
 
 /**
@@ -46,123 +32,143 @@ export interface Series {
 export async function seriesUpTo(search: ChangeSearch, last: RevisionRun): Promise<Series> {
   const { source, range } = search;
   if (range.rangeEnd.length === 0 || last.first < last.last) return { runs: [last] };
+  const walk = new Walk(search, last, await empties(search, last.last));
   const userChanges = await UserChanges.of(search);
-  const { current, compacted } = await source.revisions();
-  /** Reads the history from a revision on, and returns the series with the commits before it. */
-  const read = async (from: number) => {
-    const commits = (await readTrail(userChanges, { from, to: current })) ?? [];
-    const upToLast = commits.filter((each) => each.last <= last.last);
-    return { from, ...(await new SeriesSearch(search, last).among(upToLast)) };
-  };
-  const start = partsIn(source, 0, last.last).at(-1)?.from ?? compacted + 1;
-  let found = await read(Math.max(start, last.first - MAX_PAUSE.revisions));
-  /** Whether deletions from before what has been read could belong to the series. */
-  const mayGoOn = (revisions: number): boolean =>
-    !found.hasEnded && found.from > Math.max(2, (found.runs[0]?.first ?? 0) - revisions);
-  while (mayGoOn(MAX_PAUSE.revisions)) {
-    const { from } = found;
-    const further = await glanceAt(source, async () => {
-      await extendTo(source, from - 2);
-      const { compacted: oldest } = await source.revisions();
-      const part = partsIn(source, 0, from - 1).at(-1);
-      // No series crosses a gap, which is read only to name what was deleted in it.
-      if (part?.isGap) return { ...(await read(part.from)), hasEnded: true };
-      const wanted = from - Math.max(MAX_PAUSE.revisions, GROWTH * (last.first - from));
-      const next = Math.max(part?.from ?? oldest + 1, wanted);
-      return next < from ? read(next) : undefined;
+  const windows = inGrowingWindows(source, range);
+  let readFrom = last.first;
+  for (;;) {
+    const read = await glanceAt(source, async () => {
+      const { value: span } = await windows.next();
+      return span && { from: span.from, commits: await readTrail(userChanges, span) };
     });
-    if (further === undefined) break;
-    found = further;
+    if (read === undefined) break;
+    if (read.commits === undefined) {
+      const message = 'the prefix has too many changes to tell where its deletion began';
+      throw new DoubtfulChangesError(message, [walk.narrow]);
+    }
+    for (const commit of read.commits.toReversed()) {
+      await walk.see(commit);
+      if (walk.isOneRequest) return { runs: [last] };
+    }
+    readFrom = read.from;
+    // Older backups take long to read, and are opened only while the series may go on in them.
+    const part = partsIn(source, 0, readFrom).at(-1);
+    const isPartRead = readFrom <= last.first && part?.from === readFrom;
+    if (isPartRead && (part.isGap || walk.hasEnded)) break;
   }
-  const { runs, before } = found;
-  const run = { first: runs[0]?.first ?? last.first, last: last.last };
-  const begun = findBegunRun(before, search);
-  if (begun) throw begunRunError(begun, [asTyped('restore the last deletions', run)]);
-  const isCut = run.first < run.last && mayGoOn(MAX_UNTIMED_REVISIONS);
-  return { runs, earlier: stillMissing(before), cutAt: isCut ? found.from : undefined };
+  walk.requireNoneEarlier();
+  const mayGoOn = !walk.hasEnded && walk.runs.length > 1 && readFrom > 2;
+  return { runs: joinedRuns(walk.runs), cutAt: mayGoOn ? readFrom : undefined };
 }
 
-class SeriesSearch {
+/** Goes back through the changes of a range, and sorts the deletions whose keys are missing. */
+class Walk {
+  readonly runs: RevisionRun[] = [];
+  /** Whether the write before the series has been passed. */
+  hasEnded = false;
+  /** Whether the last request has deleted all that the range had after that write. */
+  isOneRequest = false;
   readonly #search: ChangeSearch;
   readonly #last: RevisionRun;
-  readonly #hasLease = new Map<bigint, boolean>();
-  #chronology: Promise<Chronology | undefined> | undefined;
+  readonly #isEmptied: boolean;
+  /** What the keys have now, for those whose changes have been passed. */
+  readonly #present = new Map<KeyText, Content | undefined>();
+  /** Whether the deletion of a key with this lease was a loss, and not the end of the lease. */
+  readonly #isLasting = new Map<bigint, boolean>([[0n, true]]);
+  /** The flags without which `undelete --start-rev` would stop at what has been passed. */
+  readonly #flags = new Set<string>();
+  #missing = 0;
+  #narrow: Reading;
+  #wide: Reading | undefined;
 
-  constructor(search: ChangeSearch, last: RevisionRun) {
+  constructor(search: ChangeSearch, last: RevisionRun, isEmptied: boolean) {
+    this.#isEmptied = isEmptied;
     this.#search = search;
     this.#last = last;
+    this.#narrow = { purpose: 'restore the last deletion', run: last, takesDeletions: true };
   }
 
-  /** @param commits those up to the last deletion */
-  async among(commits: readonly Commit[]) {
-    const runs: RevisionRun[] = [this.#last];
-    let [oldest, hasPuts] = [commits.length - 1, false];
-    let at = oldest - 1;
-    for (; at >= 0; at--) {
-      const [commit, next] = [commits[at], commits[oldest]] as [Commit, Commit];
-      hasPuts ||= commit.changes.some(({ after }) => after !== undefined);
-      if (!(await this.#isLoss(commit))) continue;
-      if (!(await this.#isFollowedBy(commit, next, hasPuts, commits[0] as Commit))) break;
-      runs.push({ first: commit.first, last: commit.last });
-      [oldest, hasPuts] = [at, false];
+  /** The series as a choice. */
+  get narrow(): Reading {
+    return this.#narrow;
+  }
+
+  /** Call it for each commit, the newest first. */
+  async see(commit: Commit): Promise<void> {
+    const isEarlier = commit.last < this.#last.last;
+    if (isEarlier && !this.hasEnded && hasPuts(commit)) {
+      this.hasEnded = true;
+      this.isOneRequest = this.#isEmptied && !this.#wide && !(await this.#bringsKeyBack(commit));
     }
-    const before = commits.slice(0, Math.max(0, oldest));
-    return { runs: joinedRuns(runs), before, hasEnded: at >= 0 || hasPuts };
+    const { lost, missing } = await this.#deletionsOf(commit);
+    if (commit.last > this.#last.last || (isEarlier && lost === 0)) return;
+    this.#missing += missing.length;
+    if (commit.isGap) this.#flags.add('--allow-incomplete');
+    const [keys, since] = [counted(this.#missing, 'key'), `since revision ${commit.first}`];
+    const run = { first: commit.first, last: this.#last.last };
+    const reading = { run, takesDeletions: true, flags: [...this.#flags] };
+    // A gap hides whether a write came between its deletions and the series.
+    if (!isEarlier || !(this.hasEnded || this.#isEmptied || commit.isGap)) {
+      this.runs.push({ first: commit.first, last: commit.last });
+      this.#narrow = { ...reading, purpose: `restore only the ${keys} deleted ${since}` };
+    } else if (missing[0] !== undefined) {
+      const example = shownKey(keyBytes(missing[0]));
+      this.#wide = {
+        ...reading,
+        purpose: `restore all ${keys} deleted ${since}, such as ${example}`,
+      };
+    }
   }
 
-  /** Not if its keys were created again before the last deletion, or have gone with their lease. */
-  async #isLoss({ changes }: Commit): Promise<boolean> {
-    const deletions = changes.filter(({ after }) => after === undefined);
-    const isBack = ({ later }: TrailChange): boolean =>
-      (later?.commit.last ?? Infinity) <= this.#last.last;
-    if (deletions.length === 0 || deletions.some(isBack)) return false;
-    const lease = deletions[0]?.before?.lease;
-    if (!lease || deletions.some(({ before }) => before?.lease !== lease)) return true;
-    if (!this.#hasLease.has(lease))
-      this.#hasLease.set(lease, (await this.#search.source.leaseSeconds(lease)) !== undefined);
-    return this.#hasLease.get(lease) === true;
+  /** @throws DoubtfulChangesError if a key that was deleted before the series is missing too */
+  requireNoneEarlier(): void {
+    if (this.#wide === undefined) return;
+    const message = `keys were deleted in ${textOf(this.#narrow.run)}, and others before that; it is not known which you mean`;
+    throw new DoubtfulChangesError(message, [this.#narrow, this.#wide]);
   }
 
-  /**
-   * Where the times leave it open, only deletions of single keys form a series, and only if no key of
-   * the range was written between them.
-   */
-  async #isFollowedBy(
-    earlier: Commit,
-    later: Commit,
-    hasPuts: boolean,
-    oldest: Commit,
-  ): Promise<boolean> {
-    if (earlier.isGap || later.first - earlier.last > MAX_PAUSE.revisions) return false;
-    const { source, decoding } = this.#search;
-    const request = {
-      decoding,
-      revisions: { from: oldest.first, to: this.#last.last },
-      listed: {},
-    };
-    this.#chronology ??= glanceAt(source, () => readChronology(source, request));
-    const chronology = await this.#chronology;
-    const timeOf = ({ last, time }: Commit): TimeBounds =>
-      narrowed(chronology?.boundsOf(last) ?? { notBefore: undefined, notAfter: undefined }, time);
-    const [start, end] = [timeOf(earlier), timeOf(later)];
-    if ((end.notBefore ?? 0) - (start.notAfter ?? Infinity) > MAX_PAUSE.millis) return false;
-    if ((end.notAfter ?? Infinity) - (start.notBefore ?? 0) <= MAX_PAUSE.millis) return true;
-    const areSingle = earlier.changes.length === 1 && later.changes.length === 1;
-    return areSingle && !hasPuts && later.first - earlier.last <= MAX_UNTIMED_REVISIONS;
+  /** Returns how many keys a commit has deleted that were not meant to expire, and the missing ones. */
+  async #deletionsOf({ changes }: Commit): Promise<{ lost: number; missing: KeyText[] }> {
+    const missing: KeyText[] = [];
+    let lost = 0;
+    for (const { key, before, after } of changes) {
+      const isLastChange = !this.#present.has(key);
+      if (isLastChange) this.#present.set(key, after);
+      if (after !== undefined || before === undefined) continue;
+      if (!(await this.#outlives(before.lease))) {
+        this.#flags.add('--skip-lost-leases');
+        continue;
+      }
+      lost++;
+      const present = this.#present.get(key);
+      if (isLastChange) missing.push(key);
+      else if (present && !restores(present, before)) this.#flags.add('--keep-existing');
+    }
+    // A lease that a key got back, as by an earlier run, had not ended at the earlier deletions.
+    for (const { after } of changes) if (after) this.#isLasting.set(after.lease, true);
+    return { lost, missing };
+  }
+
+  async #outlives(lease: bigint): Promise<boolean> {
+    if (!this.#isLasting.has(lease))
+      this.#isLasting.set(lease, (await this.#search.source.leaseSeconds(lease)) !== undefined);
+    return this.#isLasting.get(lease) === true;
+  }
+
+  /** A prefix that an earlier run had only begun to restore was not whole when it was deleted again. */
+  async #bringsKeyBack({ changes, first, isGap }: Commit): Promise<boolean> {
+    const put = changes.find(({ after }) => after !== undefined);
+    if (put === undefined || put.before !== undefined || isGap) return false;
+    const search = this.#search;
+    const deletion =
+      put.earlier ?? (await glanceAt(search.source, () => changeBefore(put.key, first, search)));
+    return deletion !== undefined && restores(put.after, deletion.before);
   }
 }
 
-function stillMissing(commits: readonly Commit[]): EarlierDeletions | undefined {
-  const missing = commits.flatMap(({ changes }) =>
-    changes.filter(({ before, after, later }) => !after && !later && !before?.lease),
+/** Whether a revision has deleted several keys, and all that the range had. */
+async function empties({ source, range }: ChangeSearch, revision: number): Promise<boolean> {
+  return (
+    (await source.count(range, revision)) === 0 && (await source.count(range, revision - 1)) > 1
   );
-  const newest = missing.at(-1);
-  if (newest === undefined) return undefined;
-  const gap = missing.find(({ commit }) => commit.isGap)?.commit;
-  return {
-    count: missing.length,
-    example: keyBytes(newest.key),
-    revisions: missing.flatMap(({ commit }) => (commit.isGap ? [] : commit.last)),
-    stateBeforeGap: gap && gap.first - 1,
-  };
 }

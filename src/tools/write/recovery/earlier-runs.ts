@@ -27,6 +27,12 @@ export interface Reading {
   readonly run: RevisionRun;
   /** Whether nothing shows that the user has ever meant these. Their line only shows its plan. */
   readonly isGuess?: boolean;
+  /** For `undelete`: whether the deletions from `run.first` on are meant, not the state before them. */
+  readonly takesDeletions?: boolean;
+  /** For `undelete`: whether the cluster's history is meant in place of the sources that are named. */
+  readonly isOwnHistory?: boolean;
+  /** Further flags that its line needs. */
+  readonly flags?: readonly string[];
 }
 
 /** It is not known which changes a command line means. */

@@ -1,5 +1,6 @@
 import { EMPTY_BYTES, type KeyText, keyBytes } from '../../../base/bytes.js';
-import { glanceAt, partsIn } from '../../sources/abilities.js';
+import { glanceAt, partsIn, sourceAt } from '../../sources/abilities.js';
+import { knownKey } from '../../sources/gaps.js';
 import type { RevisionRun } from '../touched-keys.js';
 import {
   asFinished,
@@ -126,7 +127,8 @@ async function recentTrail(
     if (!commit || !change || change.earlier || !couldBeOurs(commit, search)) continue;
     const earlier = await glanceAt(source, () => changeBefore(change.key, span.from, search));
     if (earlier && restores(change.after, earlier.before)) from = Math.min(from, earlier.first);
-    if (!earlier && commit === newest && commit === bulk) isPastUnknown = compacted > 0;
+    if (!earlier && commit === newest)
+      isPastUnknown = commit === bulk ? compacted > 0 : await mayUndoCompacted(change, search);
   }
   const longer = async () => readTrail(userChanges, { from, to: last });
   return {
@@ -135,8 +137,25 @@ async function recentTrail(
   };
 }
 
+/**
+ * Whether a change could be a run's, although the write that it has replaced is compacted. A run had
+ * that write in its history. So it must have come sooner after it than the history reaches back, and
+ * be the opposite of what the write's version shows: a creation or an update.
+ */
+async function mayUndoCompacted(
+  { key, commit, after }: TrailChange,
+  search: Search,
+): Promise<boolean> {
+  const { source } = search;
+  const replaced = await knownKey(source, keyBytes(key), commit.first - 1);
+  if (replaced === undefined || (replaced.version === 1) !== (after === undefined)) return false;
+  const { current, compacted } = await (await sourceAt(source, undefined)).revisions();
+  const { modRevision } = replaced;
+  return modRevision <= compacted && commit.first - modRevision <= current - compacted;
+}
+
 /** Finds the last change of one key before a revision, and what the key had until then. */
-async function changeBefore(
+export async function changeBefore(
   key: KeyText,
   revision: number,
   { source, decoding }: Search,

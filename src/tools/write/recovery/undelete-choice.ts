@@ -24,6 +24,7 @@ import {
   RECENT_REVISIONS,
 } from './earlier-runs.js';
 import { lastChange, prefixHint } from './last-change.js';
+import { requireNoLaterValues } from './later-values.js';
 import type { Recovery } from './recovery-plan.js';
 import { requireSamePeriod } from './repeated-period.js';
 import { certainRuns } from './revert-choice.js';
@@ -57,14 +58,16 @@ interface UndeleteRequest
   /** The state that `--rev` or `--time` asks for. */
   readonly wanted: WantedState;
   /**
-   * The times of `--since` and `--until`. With `since`, the deletions between them are taken back.
+   * `--since` or `--start-rev`, and `--until`. With a start, the deletions between them are taken back.
    */
-  readonly period: Pick<SpanEnds, 'since' | 'until'>;
+  readonly period: Omit<SpanEnds, 'last'>;
   readonly decoding: DecodeOptions;
 }
 
+type Undeletion = Recovery & Omit<Series, 'runs'>;
+
 /**
- * Returns the revisions of `--since` and `--until`.
+ * Returns the revisions of the period.
  * @throws ShortfallError if a selected key may have been deleted just outside that period
  */
 async function runsOfPeriod(request: UndeleteRequest): Promise<RevisionRun[]> {
@@ -86,11 +89,21 @@ async function runsOfPeriod(request: UndeleteRequest): Promise<RevisionRun[]> {
  * Reads a source to find out what `undelete` brings back.
  * @throws ToolError if there is no such deletion or state
  */
-export async function chooseUndeletion(
-  request: UndeleteRequest,
-): Promise<Recovery & Omit<Series, 'runs'>> {
+export async function chooseUndeletion(request: UndeleteRequest): Promise<Undeletion> {
+  const { source, wanted, period } = request;
+  const chosen = await chooseInSource(request);
+  const isNamed = !isLatest(wanted.state) || wanted.moment || period.since || period.first;
+  if (!isNamed && !request.takesLatestState) {
+    const state = chosen.kind === 'changes' ? (chosen.runs[0]?.first ?? 1) - 1 : chosen.revision;
+    await requireNoLaterValues(request, state ?? (await source.revisions()).current);
+  }
+  return chosen;
+}
+
+async function chooseInSource(request: UndeleteRequest): Promise<Undeletion> {
   const { source, range, selection, wanted, period, decoding, objectsIfIn } = request;
   const deletions = { kind: 'changes', source, range, selection, onlyDeletions: true } as const;
+  if (period.first) return { ...deletions, runs: await runsOfPeriod(request) };
   if (period.since) {
     const runs = await runsOfPeriod(request);
     for (const run of runs)
