@@ -67,6 +67,11 @@ it.each(['/a: "\\0"\n', '{"/a":"\\u0000"}', 'key,value,value_encoding\n/a,AA==,b
   },
 );
 
+it('does not take the cut-off start of a diff for a map', async () => {
+  expect(await faultOf('---\nkind: added\n')).toContain('it has no "key"');
+  expect(await faultOf('---\nkind: added\nsize: large\n')).toBe('no fault');
+});
+
 it('refuses a record whose long lease id follows too many levels, and does not drop the lease', async () => {
   const deep = '['.repeat(2000) + ']'.repeat(2000);
   const record = `{"key":"/a","value":"b c","more":${deep},"lease":7587869753412345678}`;

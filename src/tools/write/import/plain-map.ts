@@ -29,8 +29,8 @@ export function isPlainMap(object: PlainObject): boolean {
   if (names.some((name) => RECORD_FIELD.test(name))) return false;
   if (isPlainObject(object.header) || isPlainObject(object.summary)) return false;
   if (OTHER_OUTPUT.some((fields) => fields.every((name) => names.includes(name)))) return false;
-  // A count alone is the output of `get --count-only`.
-  return names.length !== 1 || names[0] !== 'count';
+  // A count alone is the output of `get --count-only`, and a kind the cut-off start of that of `diff`.
+  return names.length !== 1 || (names[0] !== 'count' && names[0] !== 'kind');
 }
 
 /** Returns why the value of a key in a plain map cannot be stored, or undefined if it can. */
