@@ -119,7 +119,7 @@ export function changesPage(context: KeyPagesContext, range: SourceRange, name: 
     // Only the lines are kept, because the values may be large.
     let latest: string[] = [];
     if (hasLog(source)) await source.supplement();
-    for await (const changes of source.changes({ range })) {
+    for await (const changes of source.changes({ range, isWhatIsLeft: true })) {
       if (isClosed) return;
       latest = [...latest, ...changes.slice(-MAX_CHANGES).map(textOf)].slice(-MAX_CHANGES);
     }

@@ -8,7 +8,9 @@ import { lineText, type Size, textWidth } from '../../../src/cli/top/view/line.j
 import { Client } from '../../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../../src/testing.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
+import { withSource } from '../../../src/tools/sources/open/open-source.js';
 import type { KeySource, PageRequest } from '../../../src/tools/sources/source.js';
+import { writeMember } from '../../tools/replay/written-member.js';
 
 const SIZE: Size = { columns: 80, rows: 24 };
 
@@ -60,6 +62,25 @@ it('hides the contents of Secrets unless they are asked for', async () => {
   expect(versions).not.toContain('aHVudGVyMg');
   const shown = valuePage({ ...context, showSecrets: true }, Buffer.from(key));
   expect(await textOf(shown, /kind: Secret/)).toContain('aHVudGVyMg==');
+});
+
+it('shows what only the WAL of a data directory has', async () => {
+  const { path } = await writeMember(['put /db first', 'put /db second', 'compact 3']);
+  const key = Buffer.from('/db');
+  for (const [pressed, expected] of [
+    ['h', /first.*created here/s],
+    ['c', /created.*version 2/s],
+  ] as const) {
+    await withSource({ location: path }, async (directory) => {
+      const value = valuePage(
+        { ...context, source: await directory.keys(), watches: undefined },
+        key,
+      );
+      await textOf(value, /second/);
+      value.press(pressed, SIZE);
+      await textOf(opened.at(-1) as Page, expected);
+    });
+  }
 });
 
 it('shows changes as they arrive, with the latest at the bottom when the screen is full', async () => {
