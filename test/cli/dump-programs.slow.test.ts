@@ -118,9 +118,9 @@ describe('with the data directory of a real etcd', () => {
     [['--entry-type=IRRTxn,ConfigChange', '-end-index=300']],
     [['-raw']],
     [['-w', 'json']],
-  ])('etcd-dump-logs prints the same as etcdkit dump-logs: %j', async (flags) => {
+  ])('etcd-dump-logs prints the same as etcdkit dump-logs --show-secrets: %j', async (flags) => {
     const dumped = await run('etcd-dump-logs', ...flags, data);
-    const same = await run('etcdkit', 'dump-logs', ...flags, data);
+    const same = await run('etcdkit', 'dump-logs', '--show-secrets', ...flags, data);
     expect({ ...dumped, stderr: dumped.stderr.replaceAll('TIME ', '') }).toEqual(same);
     expect(same.exitCode).toBe(0);
     expect(dumped.stdout.length).toBeGreaterThan(200);

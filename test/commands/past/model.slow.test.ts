@@ -360,16 +360,22 @@ async function checkPage(
     const { entries } = await ask('level', { prefix: '/', rev });
     expect(entries.map(({ name }) => name)).toEqual(Object.keys(values).sort());
     expect((await ask('value', { key, rev })).value?.text).toBe(values[key]);
-    await ask('point', { at: timeOf(pause) }).then(
-      ({ revision, latest }) => {
-        expect(revision).toBeLessThanOrEqual(pause.revision);
-        expect(latest).toBeGreaterThanOrEqual(pause.revision);
-      },
-      (error: Error) => {
-        expect(isLive && life.hasTimeOf(pause), error.message).toBe(false);
-        expect(error.message).toMatch(/has no times|has a gap/);
-      },
-    );
+    // A state is refused as by `get --time`. The end of a period may be a rough estimate.
+    const refusals = {
+      at: new RegExp(`${LACKS.source}|${LACKS_TIME.source}`),
+      until: /has no times|has a gap/,
+    };
+    for (const [name, refusal] of Object.entries(refusals))
+      await ask('point', { [name]: timeOf(pause) }).then(
+        ({ revision, latest }) => {
+          expect(revision).toBeLessThanOrEqual(pause.revision);
+          expect(latest).toBeGreaterThanOrEqual(pause.revision);
+        },
+        (error: Error) => {
+          expect(isLive && life.hasTimeOf(pause), error.message).toBe(false);
+          expect(error.message).toMatch(refusal);
+        },
+      );
   }
 }
 
