@@ -1,6 +1,7 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { formatGoMillis } from '../base/go-format.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
+import { printableMessage } from '../base/shown-key.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { ClientCommand } from '../cli/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
@@ -52,7 +53,9 @@ export default class Defrag extends ClientCommand<typeof FLAGS> {
         const took = () => formatGoMillis(nodeClock.monotonicMillis() - started);
         try {
           await client.maintenance.defragment(session.deadline());
-          this.terminal.out(`Finished defragmenting etcd member[${endpoint}]. took ${took()}\n`);
+          this.terminal.out(
+            `Finished defragmenting etcd member[${printableMessage(endpoint)}]. took ${took()}\n`,
+          );
         } catch (error) {
           failed = true;
           this.terminal.error(

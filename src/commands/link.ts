@@ -3,6 +3,7 @@ import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { removeLeftovers } from '../base/platform/files/leftovers.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { shellWord } from '../base/shell-word.js';
+import { shownText } from '../base/shown-key.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { BaseCommand } from '../cli/bases/base-command.js';
 import type { ProgramName } from '../cli/catalog/programs.js';
@@ -72,14 +73,16 @@ export default class Link extends BaseCommand<typeof FLAGS> {
         : undefined;
       if (other !== undefined) {
         const command = `etcdkit link ${name}${dir === '' ? '' : ` --dir ${shellWord(dir)}`}`;
-        this.terminal.out(`${other} ${TEXTS.taken}; to link the name anyway: ${command}\n`);
+        this.terminal.out(
+          `${shownText(other)} ${TEXTS.taken}; to link the name anyway: ${command}\n`,
+        );
         isTaken = true;
         continue;
       }
       const outcome = remove
         ? unlinkName(name, { programs, directory })
         : linkName(name, { programs, directory, force });
-      this.terminal.out(`${join(directory, name)} ${TEXTS[outcome]}\n`);
+      this.terminal.out(`${shownText(join(directory, name))} ${TEXTS[outcome]}\n`);
       isTaken ||= !remove && outcome === 'taken';
     }
     if (isTaken) throw new CommandFailure(ExitCode.Error);

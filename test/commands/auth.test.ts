@@ -38,6 +38,22 @@ describeReleases('auth can-i', [4], (release) => {
 
 type CommandClass = Parameters<typeof runCommand>[0];
 
+it('user get --detail escapes the name for a terminal, not for a pipe', async () => {
+  const name = 'a\x1b[41m';
+  const etcd = await startEtcd();
+  const client = new Client({ endpoints: [etcd.endpoint] });
+  try {
+    await client.auth.userAdd({ name, password: 'pw' });
+    const argv = [`--endpoints=${etcd.endpoint}`, name, '--detail'];
+    const shown = await runCommand(UserGet, argv, { outIsTerminal: true });
+    expect(shown.stdout).toBe('User: "a\\x1b[41m"\n');
+    expect((await runCommand(UserGet, argv)).stdout).toBe(`User: ${name}\n`);
+  } finally {
+    client.close();
+    await etcd.stop();
+  }
+});
+
 describe('auth commands', () => {
   let etcd: TestEtcd;
 

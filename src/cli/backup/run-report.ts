@@ -3,6 +3,7 @@ import { errorMessage } from '../../base/errors.js';
 import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
 import { listText } from '../../base/list-text.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { printableMessage } from '../../base/shown-key.js';
 import type { BackupCaller, BackupEvent } from '../../tools/backup/making/back-up.js';
 import type { BackupStore } from '../../tools/stores/store.js';
 import { CommandFailure } from '../exit.js';
@@ -45,6 +46,10 @@ export function backupPrinter(
 }
 
 export function eventText(event: BackupEvent, store: BackupStore): string {
+  return printableMessage(sentenceOf(event, store));
+}
+
+function sentenceOf(event: BackupEvent, store: BackupStore): string {
   switch (event.kind) {
     case 'saved': {
       const { file, revision, keys, imported, startedAt } = event.manifest;

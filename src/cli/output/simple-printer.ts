@@ -242,19 +242,22 @@ export class SimplePrinter extends Printer {
   }
 
   override userAdd(user: string): Buffer {
-    return lines([`User ${user} created`]);
+    return lines([`User ${this.name(user)} created`]);
   }
 
   override userGet(user: string, response: AuthUserGetResponse): Buffer {
-    return lines([`User: ${user}`, ['Roles:', ...response.roles].join(' ')]);
+    return lines([
+      `User: ${this.name(user)}`,
+      ['Roles:', ...response.roles.map(this.name)].join(' '),
+    ]);
   }
 
   override userList(response: AuthUserListResponse): Buffer {
-    return lines(response.users);
+    return lines(response.users.map(this.name));
   }
 
   override userDelete(user: string): Buffer {
-    return lines([`User ${user} deleted`]);
+    return lines([`User ${this.name(user)} deleted`]);
   }
 
   override userChangePassword(): Buffer {
@@ -262,35 +265,35 @@ export class SimplePrinter extends Printer {
   }
 
   override userGrantRole(user: string, role: string): Buffer {
-    return lines([`Role ${role} is granted to user ${user}`]);
+    return lines([`Role ${this.name(role)} is granted to user ${this.name(user)}`]);
   }
 
   override userRevokeRole(user: string, role: string): Buffer {
-    return lines([`Role ${role} is revoked from user ${user}`]);
+    return lines([`Role ${this.name(role)} is revoked from user ${this.name(user)}`]);
   }
 
   override roleAdd(role: string): Buffer {
-    return lines([`Role ${role} created`]);
+    return lines([`Role ${this.name(role)} created`]);
   }
 
   override roleGet(role: string, response: AuthRoleGetResponse): Buffer {
-    return rolePermissionLines(role, response.perm, (key) => this.permissionKey(key));
+    return rolePermissionLines(this.name(role), response.perm, (key) => this.permissionKey(key));
   }
 
   override roleList(response: AuthRoleListResponse): Buffer {
-    return lines(response.roles);
+    return lines(response.roles.map(this.name));
   }
 
   override roleDelete(role: string): Buffer {
-    return lines([`Role ${role} deleted`]);
+    return lines([`Role ${this.name(role)} deleted`]);
   }
 
   override roleGrantPermission(role: string): Buffer {
-    return lines([`Role ${role} updated`]);
+    return lines([`Role ${this.name(role)} updated`]);
   }
 
   override roleRevokePermission(role: string, range: Pick<Permission, 'key' | 'rangeEnd'>): Buffer {
-    return revokedPermissionText(role, range, (key) => this.permissionKey(key));
+    return revokedPermissionText(this.name(role), range, (key) => this.permissionKey(key));
   }
 
   override access(answer: AccessAnswer): Buffer {
@@ -334,6 +337,9 @@ export class SimplePrinter extends Printer {
   #keyValue(keyValue: KeyValue | undefined): Output {
     return this.#keyValues(keyValue === undefined ? [] : [keyValue]);
   }
+
+  /** Returns the name of a user or a role as it is printed. */
+  protected readonly name = (name: string): string => name;
 
   protected key(key: Buffer): Buffer {
     return this.#hex ? hexBytes(key) : key;

@@ -1,10 +1,6 @@
 import { quoteGo } from '../../base/go-format.js';
 import { plainText, shownKey, shownText } from '../../base/shown-key.js';
 import type {
-  AuthRoleGetResponse,
-  AuthRoleListResponse,
-  AuthUserGetResponse,
-  AuthUserListResponse,
   Member,
   MemberAddResponse,
   MemberListResponse,
@@ -35,29 +31,17 @@ export class TerminalPrinter extends SimplePrinter {
   }
 
   override memberAdd(response: MemberAddResponse, added: NewMember): Buffer {
-    return super.memberAdd({ ...response, members: response.members.map(shownMember) }, added);
-  }
-
-  override userGet(user: string, response: AuthUserGetResponse): Buffer {
-    return super.userGet(shownName(user), { ...response, roles: response.roles.map(shownName) });
-  }
-
-  override userList(response: AuthUserListResponse): Buffer {
-    return super.userList({ ...response, users: response.users.map(shownName) });
-  }
-
-  override roleGet(role: string, response: AuthRoleGetResponse): Buffer {
-    return super.roleGet(shownName(role), response);
-  }
-
-  override roleList(response: AuthRoleListResponse): Buffer {
-    return super.roleList({ ...response, roles: response.roles.map(shownName) });
+    const members = response.members.map(shownMember);
+    const own = { name: shownName(added.name), peerUrls: shownName(added.peerUrls) };
+    return super.memberAdd({ ...response, members }, own);
   }
 
   override access({ user, verdict, ...rest }: AccessAnswer): Buffer {
     const rules = verdict.rules.map((rule) => ({ ...rule, role: shownName(rule.role) }));
     return super.access({ ...rest, user: shownName(user), verdict: { ...verdict, rules } });
   }
+
+  protected override readonly name = shownName;
 
   protected override key(key: Buffer): Buffer {
     return this.#hex ? super.key(key) : shown(key);

@@ -6,6 +6,7 @@
 
 import { boolFlag, type Flags } from '../../base/flags/declaration.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { printableMessage } from '../../base/shown-key.js';
 import { type FoundCommand, UnknownCommandError } from '../args/command-tree.js';
 import { ParseError, parseArguments } from '../args/flag-set.js';
 import type { BatchContext, Invocation } from '../bases/base-command.js';
@@ -167,7 +168,7 @@ async function report(error: unknown, failed: FailedCommand): Promise<number> {
   }
   if (error instanceof UnknownCommandError) {
     terminal.error(`Error: ${error.message}\nRun '${program} --help' for usage.\n`);
-    if (PROGRAMS[program].repeatsErrors) terminal.out(`${error.message}\n`);
+    if (PROGRAMS[program].repeatsErrors) terminal.out(`${printableMessage(error.message)}\n`);
     return ExitCode.Error;
   }
   if (error instanceof HelpRequested && found !== undefined) {
@@ -183,7 +184,7 @@ async function report(error: unknown, failed: FailedCommand): Promise<number> {
       return ExitCode.GoUsage;
     }
     terminal.error(`Error: ${error.message}\n${usagePage(program, found, known.commands)}\n`);
-    if (PROGRAMS[program].repeatsErrors) terminal.out(`${error.message}\n`);
+    if (PROGRAMS[program].repeatsErrors) terminal.out(`${printableMessage(error.message)}\n`);
     return ExitCode.Error;
   }
   const { reportFailure } = await import('../terminal/failure-report.js');

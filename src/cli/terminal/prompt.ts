@@ -6,6 +6,7 @@ import { ReadStream } from 'node:tty';
 import { toUtf8 } from '../../base/decode-text.js';
 import type { SecretText } from '../../base/flags/declaration.js';
 import { secretText } from '../../base/flags/secret-flags.js';
+import { printableMessage } from '../../base/shown-key.js';
 import type { Terminal } from './terminal.js';
 
 /** Maximum length of a line of input. */
@@ -31,7 +32,7 @@ export async function askSecret(terminal: Terminal, prompt: string): Promise<Sec
   // Switch the echo off before the prompt appears, so that not even the first keystroke is shown.
   if (stdin instanceof ReadStream) stdin.setRawMode(true);
   try {
-    terminal.out(prompt);
+    terminal.out(printableMessage(prompt));
     return secretText((await readUntil(stdin, cut, terminal.interruption)).trim());
   } finally {
     if (stdin instanceof ReadStream) stdin.setRawMode(false);

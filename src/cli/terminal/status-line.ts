@@ -1,3 +1,5 @@
+import { printableMessage } from '../../base/shown-key.js';
+
 /** Erases the current line of the terminal and moves the cursor to its start. */
 export const WIPE_LINE = '\r\x1b[K';
 
@@ -31,11 +33,20 @@ export class StatusLineWriter {
     const isStatus = typeof content === 'string' && content.startsWith(WIPE_LINE);
     if (!isStatus) this.#wipe();
     this.#isShown = isStatus && content !== WIPE_LINE;
-    this.#stderr.write(content);
+    this.#stderr.write(this.#stderr.isTTY === true ? harmless(content) : content);
   }
 
   #wipe(): void {
     if (this.#isShown) this.#stderr.write(WIPE_LINE);
     this.#isShown = false;
   }
+}
+
+/**
+ * Messages echo names and paths in hundreds of places, so their control characters are escaped in
+ * this one. Hence a message has no colours. Bytes are another program's output, and stay.
+ */
+function harmless(content: string | Uint8Array): string | Uint8Array {
+  if (typeof content !== 'string') return content;
+  return content.split(WIPE_LINE).map(printableMessage).join(WIPE_LINE);
 }

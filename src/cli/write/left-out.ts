@@ -1,4 +1,5 @@
 import { counted } from '../../base/counted.js';
+import { NO_COLOURS } from '../../base/platform/colours.js';
 import { shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { isRefusedCall } from '../../client/errors.js';
@@ -57,7 +58,7 @@ export async function tellLeftOut(
   const { terminal, connection, sourceFlags, variables } = target;
   const found = await search(write, target);
   if (found === undefined) return undefined;
-  const style = lineStyle(terminal, terminal.errorIsTerminal);
+  const style = { ...lineStyle(terminal, terminal.errorIsTerminal), colours: NO_COLOURS };
   for (const { action, leftOut, runs, obstacle } of found.partial.slice(-LISTED.actions)) {
     const command = takeBackCommand(runs, [...sourceFlags, ...connection], variables);
     const doubt = action.isJoinedByTime ? `${JOINED_BY_TIME_NOTE}\n` : '';

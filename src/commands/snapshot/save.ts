@@ -3,6 +3,7 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { isStandardOutput } from '../../base/platform/files/places.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { requireNoShortfall } from '../../base/shortfall.js';
+import { printableMessage } from '../../base/shown-key.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { ClientCommand } from '../../cli/bases/client-command.js';
@@ -97,7 +98,7 @@ export default class SnapshotSave extends ClientCommand {
       throw error;
     }
     logger.info('saved', { path });
-    this.terminal.out(savedText(path, version));
+    this.terminal.out(printableMessage(savedText(path, version)));
     return client;
   }
 

@@ -1,4 +1,5 @@
 import { boolFlag } from '../../base/flags/declaration.js';
+import { shownText } from '../../base/shown-key.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { StateCommand } from '../../cli/bases/state-command.js';
@@ -37,7 +38,7 @@ export default class UserGet extends StateCommand<typeof FLAGS> {
         this.terminal.out(printer.userGet(name, response));
         return;
       }
-      this.terminal.out(`User: ${name}\n`);
+      this.terminal.out(`User: ${this.terminal.outIsTerminal ? shownText(name) : name}\n`);
       for (const role of response.roles) await this.#printRole(role, state, printer);
     });
   }

@@ -16,8 +16,17 @@ const OUTPUTS: Record<string, (printer: Printer) => unknown> = {
   'role get': (printer) => printer.roleGet(TEXT, { header, perm }),
   'role list': (printer) => printer.roleList({ header, roles: [TEXT] }),
   'role revoke-permission': (printer) =>
-    printer.roleRevokePermission('r', { key, rangeEnd }, { header }),
+    printer.roleRevokePermission(TEXT, { key, rangeEnd }, { header }),
   'user get': (printer) => printer.userGet(TEXT, { header, roles: [TEXT] }),
+  'user add': (printer) => printer.userAdd(TEXT, { header }),
+  'user delete': (printer) => printer.userDelete(TEXT, { header }),
+  'user grant-role': (printer) => printer.userGrantRole(TEXT, TEXT, { header }),
+  'user revoke-role': (printer) => printer.userRevokeRole(TEXT, TEXT, { header }),
+  'role add': (printer) => printer.roleAdd(TEXT, { header }),
+  'role delete': (printer) => printer.roleDelete(TEXT, { header }),
+  'role grant-permission': (printer) => printer.roleGrantPermission(TEXT, { header }),
+  'member add': (printer) =>
+    printer.memberAdd({ header, member: members[0], members }, { name: TEXT, peerUrls: TEXT }),
   'user list': (printer) => printer.userList({ header, users: [TEXT] }),
   'member list': (printer) => printer.memberList({ header, members }),
   'lease timetolive': (printer) =>

@@ -37,3 +37,14 @@ it('keeps the status line if stdout is not the terminal', () => {
   writer.out('bytes');
   expect(shown()).toBe(`${WIPE_LINE}10%bytes`);
 });
+
+it('escapes the control characters of a message, but only on a terminal', () => {
+  const { writer, shown } = terminal(true);
+  writer.error(`${WIPE_LINE}reading a\x1b[41m`);
+  writer.error('Warning:\tgrün\r\x9b\n');
+  expect(shown()).toBe(`${WIPE_LINE}reading a\\x1b[41m${WIPE_LINE}Warning:\tgrün\\r\\u009b\n`);
+  const written: unknown[] = [];
+  const pipe = { write: (content: unknown) => written.push(content) };
+  new StatusLineWriter(pipe, pipe).error('a\x1b[41m');
+  expect(written).toEqual(['a\x1b[41m']);
+});
