@@ -132,6 +132,15 @@ describe("the objects below OpenShift's second prefix", () => {
     expect(await valueAt(ROUTE)).toEqual(stored(ROUTE));
   });
 
+  it('are found as the last change of an object', async () => {
+    const { scene, run, valueAt } = await project();
+    await scene.client.put(ROUTE, stored(ROUTE, 'new.example'));
+    const flags = ['--namespace=shop', '--yes', '--settle=0', '--kubeconfig=none'];
+    const result = await run(Revert, 'route/web', ...flags);
+    expect(result.exitCode, result.stdout + result.stderr).toBe(0);
+    expect(await valueAt(ROUTE)).toEqual(stored(ROUTE));
+  });
+
   it.each([[[ROUTE]], [['--namespace=shop', 'route/web']]])('return alone by %j', async (argv) => {
     const { scene, valueAt } = await project();
     await scene.client.kv.deleteRange({ key: ROUTE });

@@ -1,4 +1,3 @@
-import { prefixRange } from '../../../base/key-range.js';
 import { matchesContent } from '../../decoding/content-match.js';
 import { routineOfKey } from '../../decoding/routine-changes.js';
 import { Autoscalers } from '../../read/autoscalers.js';
@@ -39,11 +38,7 @@ export class UserChanges {
     const { selector } = states
       ? await selectChanges(source, states, selection, decoding)
       : await selectKeys([{ source }], selection, decoding);
-    // Objects of one kind are all in one directory, so the rest of the registry need not be read.
-    const [directory, other] = selector.directories ?? [];
-    const prefix = `${selector.prefix}${directory && !other ? `${directory}/` : ''}`;
-    const range = prefixRange(Buffer.from(prefix));
-    return new UserChanges(search, range, (key) => selector.matches(key));
+    return new UserChanges(search, selector.range, (key) => selector.matches(key));
   }
 
   /** Yields the selected changes, with routine ones such as heartbeats and statuses among them. */
