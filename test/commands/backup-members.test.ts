@@ -21,15 +21,18 @@ async function membersIn(directory: string, ...flags: string[]) {
   return (await client.cluster.memberList()).members;
 }
 
-it('a restore says how to keep the name and peer URL of the one member', async () => {
+it('a restore keeps the name and peer URL of the one member', async () => {
   const store = join(await tempDir(), 'store');
   const flags = ['--name=a', `--initial-advertise-peer-urls=${PEER}`];
   await (await backedUpMember(store, { flags })).backUp();
-  const { stderr, stdout } = await restored(store);
-  expect(stdout).toContain('for member default');
-  const advised = await restored(store, /restore with (\S+)/.exec(stderr)?.[1] ?? '');
-  expect(advised).toMatchObject({ stderr: '', stdout: expect.stringContaining('for member a') });
-  expect(await membersIn(advised.directory, '--name=a')).toMatchObject([{ peerURLs: [PEER] }]);
+  for (const [name, ...argv] of [['a'], ['b', '--name=b']]) {
+    const { directory, ...result } = await restored(store, ...argv);
+    expect(result).toMatchObject({
+      stderr: '',
+      stdout: expect.stringContaining(`member ${name}:`),
+    });
+    expect(await membersIn(directory, `--name=${name}`)).toMatchObject([{ peerURLs: [PEER] }]);
+  }
 });
 
 it('a follower stores changed members, and a restore from before that backup asks for them', async () => {
@@ -93,7 +96,7 @@ it('a follower leaves whichever member is cut off, and each member is restored b
   cluster.heal();
   await runCommand(BackupRun, [...argv, PATIENT_COMMAND]);
   const [first, ...others] = cluster.members.map(({ name }) => name);
-  expect((await restored(store)).stderr).toContain('restore with --all-members, or each with');
+  expect((await restored(store)).stderr).toContain('--name must say which one');
   const { stderr, exitCode } = await restored(store, `--name=${first}`);
   expect([exitCode, others.every((name) => stderr.includes(name))], stderr).toEqual([0, true]);
 });

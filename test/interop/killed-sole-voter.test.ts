@@ -36,7 +36,10 @@ it.skipIf(!hasRealEtcd)(
       `--data-dir=${root}/restored`,
       '--skip-hash-check',
     ];
-    expect((await runCommand(SnapshotRestore, words, OWN)).stderr).toContain('lacks later changes');
+    expect(await runCommand(SnapshotRestore, words, OWN)).toMatchObject({
+      stderr: expect.stringContaining('lacks later changes'),
+      exitCode: 7,
+    });
     expect((await runCommand(Salvage, [data, `--to=${root}/salvaged`], OWN)).exitCode).toBe(0);
     expect((await keysIn(`${root}/salvaged`)).get('k')).toBe('last');
     const exported = await machine.export();

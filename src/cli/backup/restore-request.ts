@@ -1,3 +1,4 @@
+import type { RestoreWords } from '../../base/recovery-target.js';
 import type { RestoreDestination } from '../../tools/backup/restore/restore.js';
 import type { RestoreRequest } from '../../tools/backup/restore/restore-backup.js';
 import { givenFlags } from '../args/flag-set.js';
@@ -26,12 +27,14 @@ const SHARED_FLAGS = [
  */
 export function restoreRequest(
   input: Input,
+  words: RestoreWords,
   context: Context,
   snapshotOutput: RestoreDestination | undefined,
   terminal: Terminal,
 ): RestoreRequest {
   const { flags, given } = input;
-  const destination = dataTargetOf(input) === 'directories' ? directoriesOf(input) : snapshotOutput;
+  const destination =
+    dataTargetOf(input) === 'directories' ? directoriesOf(input, words) : snapshotOutput;
   const isOneMember = destination?.kind === 'member';
   const withFiles = flags['with-files'];
   // A context's static pods say how to connect. They choose the member only with its files.
@@ -67,13 +70,10 @@ export function restoreRequest(
 }
 
 /** Returns the data directories to create. Peer URLs in the flags win over those in the backup. */
-function directoriesOf({ flags, given }: Input): RestoreDestination {
+function directoriesOf({ flags, given }: Input, words: RestoreWords): RestoreDestination {
   if (flags['all-members']) {
     const initialCluster = given.has('initial-cluster') ? flags['initial-cluster'] : undefined;
     return { kind: 'all-members', parent: flags['data-dir'], initialCluster };
   }
-  const member = { kind: 'member', ...memberOf(flags) } as const;
-  if (given.has('initial-cluster') || given.has('initial-advertise-peer-urls'))
-    return { ...member, recordedMembers: 'ignore' };
-  return { ...member, recordedMembers: given.has('name') ? 'adopt' : 'compare' };
+  return memberOf({ flags, given }, words);
 }

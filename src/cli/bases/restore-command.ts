@@ -1,6 +1,6 @@
 import type { LogLevel } from '../../base/logger.js';
-import type { RestoreOptions } from '../../tools/backup/restore/restore.js';
-import type { MemberTarget } from '../../tools/files/snapshot-restore/data-directories.js';
+import type { RestoreWords } from '../../base/recovery-target.js';
+import type { OneMember, RestoreOptions } from '../../tools/backup/restore/restore.js';
 import type { RestoreFormat } from '../../tools/files/snapshot-restore/snapshot-restore.js';
 import type { ProgramName } from '../catalog/programs.js';
 import { badArguments } from '../exit.js';
@@ -17,9 +17,19 @@ import { OfflineCommand } from './offline-command.js';
  */
 const DIRECTORY_CHECKS = ['all', 'storage_wal'];
 
-/** Returns the member that the flags describe. Its default directory is that of etcd. */
-export function memberOf(flags: RestoreFlags): MemberTarget {
+/**
+ * Returns the member that the flags describe. Its default directory is that of etcd.
+ * @param words the running restore; undefined under the names of etcd's tools, which take nothing
+ *   from the members in the snapshot
+ */
+export function memberOf(
+  { flags, given }: { readonly flags: RestoreFlags; readonly given: ReadonlySet<string> },
+  words: RestoreWords | undefined,
+): OneMember {
+  const hasAddresses = given.has('initial-cluster') || given.has('initial-advertise-peer-urls');
   return {
+    kind: 'member',
+    fromSnapshot: words && !hasAddresses ? { isNamed: given.has('name'), words } : undefined,
     name: flags.name,
     directory: flags['data-dir'] || `${flags.name}.etcd`,
     walDirectory: flags['wal-dir'] || undefined,

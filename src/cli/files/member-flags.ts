@@ -22,7 +22,11 @@ export const RESTORE_FLAGS = {
     LOCAL_PEER,
     'URLs at which the other members will reach this one',
   ),
-  name: valueFlag('string', 'default', 'name of this member in --initial-cluster'),
+  name: valueFlag(
+    'string',
+    'default',
+    'name of this member in --initial-cluster or, under the name etcdkit, in the backup',
+  ),
   'skip-hash-check': boolFlag(
     'do not check the hash at the end of the file; a database from a data directory has none',
   ),

@@ -34,7 +34,7 @@ import { harmlessVariables } from '../../cli/connection/environment.js';
 import { callFailure, Session } from '../../cli/connection/session.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
 import { isJson } from '../../cli/reading.js';
-import { warnOfLag } from '../../cli/sources/database-only.js';
+import { requireLatestDatabase, warnOfLag } from '../../cli/sources/database-only.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState } from '../../cli/sources/source-flags.js';
 import { doubtFailure } from '../../cli/write/other-reading.js';
@@ -55,7 +55,7 @@ import { DoubtfulChangesError } from '../../tools/write/recovery/earlier-runs.js
 export default class BackupRestore extends RestoreCommand {
   static override summary = 'Restores a backup to data directories or a running cluster';
   static override description =
-    'Restores the latest state in a directory or bucket to a new data directory: the last full backup plus the incremental backups after it. For point-in-time recovery, use --time, --rev and --timeline. To restore one specific backup, give --tag, a name from "backup list" or a file. If --name is a member in the backup, its peer URLs are kept. The data is verified against the manifests first, and each directory is created atomically. The revision of Kubernetes data is raised above all that the store knows.\n\nWith --kubeadm or --static-pod, takes the name, URLs and directory from the manifest or the systemd unit of etcd, on this node or else in the backup, and implies --for kubernetes. It refuses if the other members still have a quorum. --with-files also puts the included files back. Exits with 7 if an essential program lacks a file, or the node lacks an at-rest key.\n\nIf --to is a running cluster, restores a key or a prefix into it instead, or the Kubernetes objects selected by --namespace, --kind and --name, by the rules of "undelete".';
+    'Restores the latest state in a directory or bucket to a new data directory: the last full backup plus the incremental backups after it. For point-in-time recovery, use --time, --rev and --timeline. To restore one specific backup, give --tag, a name from "backup list" or a file. The member keeps the peer URLs that it has in the backup. If that has several members, say with --name which one this is, or give --all-members or --initial-cluster. The data is verified against the manifests first, and each directory is created atomically. The revision of Kubernetes data is raised above all that the store knows.\n\nWith --kubeadm or --static-pod, takes the name, URLs and directory from the manifest or the systemd unit of etcd, on this node or else in the backup, and implies --for kubernetes. It refuses if the other members still have a quorum. --with-files also puts the included files back. Exits with 7 if an essential program lacks a file, or the node lacks an at-rest key.\n\nIf --to is a running cluster, restores a key or a prefix into it instead, or the Kubernetes objects selected by --namespace, --kind and --name, by the rules of "undelete".';
   static override knownAs = [
     'restore [latest] [-r|--repo=DIR] [-t|--target|--to=NEW_DIR=restored.etcd] => --from DIR --to NEW_DIR',
     'restore BACKUPS [-t|--target|--to=NEW_DIR=restored.etcd] => --from BACKUPS --to NEW_DIR',
@@ -103,18 +103,22 @@ export default class BackupRestore extends RestoreCommand {
       return withSource(request, async (source) => {
         if (source.backup === undefined) throw new Error('the backup was not unpacked');
         // The restore reads a copy, and cannot see that the file lies in a data directory.
-        if (!source.backup.isChosen) await warnOfLag(source, location, terminal);
+        if (!source.backup.isChosen) {
+          await requireLatestDatabase(location, words);
+          await warnOfLag(source, location, terminal);
+        }
         return work(source.backup, source).catch((error: unknown) => {
           throw backupFailure(error);
         });
       });
     };
-    await this.#restoreToFiles(input, context, options, withBackup);
+    await this.#restoreToFiles(input, words, context, options, withBackup);
   }
 
   /** Writes data directories or a snapshot file, and then the included files. */
   async #restoreToFiles(
     input: Input,
+    words: RestoreWords,
     context: Context,
     { decryptionKeys }: SourceOptions,
     withBackup: WithBackup,
@@ -123,7 +127,7 @@ export default class BackupRestore extends RestoreCommand {
     const { flags } = input;
     const snapshot = flags['to-snapshot'] || undefined;
     const output = snapshot ? await snapshotOutput(snapshot, terminal) : undefined;
-    const request = { ...restoreRequest(input, context, output, terminal), decryptionKeys };
+    const request = { ...restoreRequest(input, words, context, output, terminal), decryptionKeys };
     const options = { ...this.restoreOptions(flags), allowsOtherUsers: flags['allow-incomplete'] };
     const result = await restoreBackup(withBackup, request, options);
 
@@ -166,6 +170,7 @@ export default class BackupRestore extends RestoreCommand {
     const selection = selectionToPutBack(flags, input.given);
     const range = keyRange(key ?? flags.prefix, undefined, { prefix: !key, 'from-key': false });
     const location = await chosenLocation(named, flags.tag);
+    if (!flags['allow-incomplete']) await requireLatestDatabase(location, words);
     await warnOfLag({ name: location, withName: (text) => text }, location, terminal);
     const state = chosenState(flags);
     const request = {

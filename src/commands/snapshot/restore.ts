@@ -8,6 +8,7 @@ import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { badArguments } from '../../cli/exit.js';
 import { RESTORE_FLAGS } from '../../cli/files/member-flags.js';
 import { stateOfSource } from '../../cli/files/member-state.js';
+import { requireLatestDatabase } from '../../cli/sources/database-only.js';
 import { namedSource } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
 import { keptPrefixFor, restore } from '../../tools/backup/restore/restore.js';
@@ -18,7 +19,8 @@ const FLAGS = { ...RESTORE_FLAGS, ...SOURCE_FLAGS };
 /** `snapshot restore` (etcd: etcdutl/etcdutl/snapshot_command.go). */
 export default class SnapshotRestore extends RestoreCommand {
   static override summary = 'Restores a snapshot to a new data directory';
-  static override description = 'Restores a snapshot to a new data directory.';
+  static override description =
+    'Restores a snapshot to a new data directory. Under the name etcdkit, the member keeps the peer URLs that it has in the snapshot, and a snapshot of several members needs --name or --initial-cluster.';
   static override knownAs = ['restore SNAPSHOT => SNAPSHOT --data-dir restored.etcd'];
   static override usage = 'snapshot restore <filename> --data-dir {output dir} [options]';
   static override examples = [
@@ -50,7 +52,9 @@ export default class SnapshotRestore extends RestoreCommand {
       state: chosenState(flags),
     });
     const words = restoreWords([this.invocation.program, 'snapshot', 'restore'], this.argv, flags);
-    const member = { kind: 'member', ...memberOf(flags), recordedMembers: 'ignore' } as const;
+    const isOwn = this.invocation.program === 'etcdkit';
+    const member = memberOf({ flags, given }, isOwn ? words : undefined);
+    if (isOwn) await requireLatestDatabase(name, words);
     const options = this.restoreOptions(flags);
     const keptPrefix = await keptPrefixFor(member.directory, options);
     await withSource({ ...source, restoreWords: words, keptPrefix }, async (opened) => {

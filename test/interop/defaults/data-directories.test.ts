@@ -1,4 +1,4 @@
-import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -125,6 +125,35 @@ describeReleases('a data directory whose last write is only in its WAL', ['main'
     onTestFinished(() => etcd.stop());
     expect(await valueAt(etcd.endpoint)).toBe('green');
     expect(String(etcd.ctl(['user', 'list']))).toBe('root\n');
+  });
+
+  it.each(['snapshot', 'backup'])('is not restored from its file by %s restore', async (group) => {
+    const scratch = await tempDir();
+    const [renamed, link] = [join(scratch, 'member.old'), join(scratch, 'link')];
+    cpSync(join(crashed, 'member'), renamed, { recursive: true });
+    symlinkSync(join(crashed, 'member/snap/db'), link);
+    for (const database of [join(crashed, 'member/snap/db'), join(renamed, 'snap/db'), link]) {
+      const to = join(await tempDir(), 'restored');
+      const refused = await run(group, 'restore', database, '--skip-hash-check', '--data-dir', to);
+      expect([refused.exitCode, existsSync(to)], refused.stderr).toEqual([7, false]);
+      const advised = /^ +etcdkit (.*)/m.exec(refused.stderr)?.[1]?.split(' ') ?? [];
+      expect((await run(...advised)).exitCode).toBe(0);
+      expect((await run('get', '/app/color', '--from', to)).stdout).toBe('/app/color\ngreen\n');
+    }
+  });
+
+  it('is restored from its file after a clean stop, from a copy, and by etcdutl', async () => {
+    const [database, copy] = [join(crashed, 'member/snap/db'), join(await tempDir(), 'db')];
+    cpSync(database, copy);
+    for (const [program, group, source, value] of [
+      ['etcdkit', 'backup', join(stopped, 'member/snap/db'), 'green'],
+      ['etcdkit', 'snapshot', copy, 'blue'],
+      ['etcdutl', 'snapshot', database, 'blue'],
+    ] as const) {
+      const to = join(await tempDir(), 'restored');
+      await runLine(program, [group, 'restore', source, '--skip-hash-check', '--data-dir', to]);
+      expect((await run('get', '/app/color', '--from', to)).stdout).toBe(`/app/color\n${value}\n`);
+    }
   });
 
   it.each(['snapshot', 'backup'])('without its WAL, is refused by %s restore', async (group) => {

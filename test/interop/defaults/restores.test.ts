@@ -15,10 +15,12 @@ import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
 import { openSource, verifyBackup } from '../../../src/tools.js';
 import { backedUp } from '../../commands/sources/support.js';
 import { Site } from '../../commands/timelines/site.js';
+import { ClusterProcesses } from '../../support/cluster-processes.js';
 import { freePort } from '../../support/loopback.js';
 import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
 import { REAL_FILES_PROGRAM } from '../../support/real-programs.js';
 import { runCommand } from '../../support/run-command.js';
+import { tempDir } from '../../support/temp-dir.js';
 
 const BILLION = 1_000_000_000;
 const OBJECT = ['/registry/configmaps/shop/web', '{"apiVersion":"v1","kind":"ConfigMap"}'] as const;
@@ -299,6 +301,50 @@ describe.runIf(hasRealEtcd)("a restore of Kubernetes' data", () => {
     const advised = again.stderr.match(/--bump-revision=.*/g) ?? [];
     expect(await bumpOf(site, `${flagsOf(0)} ${advised[0]}`)).toBe(BILLION);
     expect(await bumpOf(site, `${flagsOf(0)} ${advised[1]}`)).toBe(2 * BILLION);
+  });
+});
+
+describe.runIf(hasRealEtcd)('a restore of a cluster of three', () => {
+  it('needs the name of a member, and prints lines that make one cluster, or a local copy', async () => {
+    const site = await Site.start();
+    const cluster = await ClusterProcesses.start(await tempDir(), { kinds: 'rrr' });
+    onTestFinished(() => cluster.stop());
+    await cluster.client().kv.put({ key: '/a', value: 'saved' });
+    await cluster.requireEqualHashes();
+    const endpoints = cluster.members.map(({ endpoint }) => endpoint);
+    await site.succeed(`backup run --to=${site.store} --endpoints=${endpoints}`);
+    await Promise.all(cluster.members.map((member) => member.end('SIGKILL')));
+
+    const refusedLines = async (command: string, directory: string): Promise<string[]> => {
+      const { exitCode, stderr } = await site.run(`${command} --data-dir=${directory}`);
+      expect([exitCode, existsSync(directory)], stderr).toEqual([128, false]);
+      return stderr.match(/(?<=^ +)etcdkit .*/gm) ?? [];
+    };
+    const commands = [
+      'backup restore STORE',
+      'snapshot restore STORE',
+      'backup restore STORE --name default',
+    ];
+    for (const [at, member] of cluster.members.entries()) {
+      await rm(member.dataDir, { recursive: true });
+      const lines = await refusedLines(`${commands[at]}`, member.dataDir);
+      expect(lines).toEqual(Array(4).fill(expect.stringContaining('--rev=2')));
+      await site.succeed(`${lines.find((line) => line.endsWith(`--name=${member.name}`))}`);
+      member.start();
+    }
+    for (const member of cluster.members) {
+      await member.untilServing();
+      expect((await member.client.cluster.memberList()).members).toHaveLength(3);
+    }
+
+    const [copy, ofEtcdutl] = [site.newPath(), site.newPath()];
+    await site.succeed(`${(await refusedLines('backup restore STORE', copy)).at(-1)}`);
+    const argv = [site.store, `--data-dir=${ofEtcdutl}`];
+    expect((await runCommand(SnapshotRestore, argv, { program: 'etcdutl' })).exitCode).toBe(0);
+    for (const directory of [copy, ofEtcdutl]) {
+      await serve(site, directory);
+      expect(await site.member.put('/a', 'local')).toBe(3);
+    }
   });
 });
 

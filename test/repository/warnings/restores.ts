@@ -40,10 +40,9 @@ export const RESTORE_WARNINGS: Record<string, string[]> = {
   'tools/backup/restore/restore.ts': [
     'authentication is off: the user has given --disable-auth',
     'users and roles are those of the full backup: the user has given --allow-incomplete',
-    'the restored cluster has one member, and the backup had others: that is the documented default, and the report names the member',
     "Kubernetes' data has no bump: only under the names etcdutl and etcdctl, which keep etcd's behaviour",
     "a database may lag behind a WAL: the user has named the file itself, or uses the names of etcd's tools, which read no WAL",
-    'the same, where the later entries are known',
+    "later entries are known: only under the names of etcd's tools, or of a member that still works",
   ],
   'tools/backup/restore/stored-files.ts': [
     'an incomplete archive cannot be filled up: the restore then exits with 7',

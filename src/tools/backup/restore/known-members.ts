@@ -1,6 +1,10 @@
+import { etcdkitLine } from '../../../base/command-variables.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import type { RestoreWords } from '../../../base/recovery-target.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { requireNoShortfall } from '../../../base/shortfall.js';
+import { shownText } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
 import type { Member } from '../../../member/membership/member.js';
 import type { MemberTarget } from '../../files/snapshot-restore/data-directories.js';
 import { storedMembers } from '../../files/snapshot-restore/stored-members.js';
@@ -10,28 +14,26 @@ import type { RecoveredSnapshot } from './recovered-snapshot.js';
 /** Who a restored member is, and who the others are. */
 type MemberSettings = Pick<MemberTarget, 'name' | 'peerUrls' | 'initialCluster'>;
 
-/**
- * The members that a snapshot records. When one data directory is restored, they let `--name` alone
- * bring back a member with its peer URLs, and show when the default settings would give a different
- * cluster than the one that was backed up.
- */
+/** With etcd's default name and peer URL, as a cluster of its own. */
+const LOCAL_COPY = '--initial-cluster=default=http://localhost:2380';
+
+/** The members that a snapshot records. A restore takes from them what its flags do not say. */
 export class KnownMembers {
   readonly #members: readonly Member[];
+  readonly #isUnreadable: boolean;
 
-  private constructor(members: readonly Member[]) {
-    this.#members = members;
+  private constructor(members: readonly Member[] | undefined) {
+    // A member that was added but has never started has no name, and no machine to restore it on.
+    this.#members = (members ?? []).filter(({ name }) => name !== '');
+    this.#isUnreadable = members === undefined;
   }
 
-  /**
-   * Reads the members of a snapshot. An incomplete list is of no use, so the result is empty if a
-   * member cannot be read, or has never started and so has no name.
-   */
   static async of(snapshot: string): Promise<KnownMembers> {
     const members = await storedMembers(nodeFs, snapshot).catch((error: unknown) => {
-      if (error instanceof SyntaxError) return [];
+      if (error instanceof SyntaxError) return undefined;
       throw error;
     });
-    return new KnownMembers(members.every(({ name }) => name !== '') ? members : []);
+    return new KnownMembers(members);
   }
 
   get names(): string[] {
@@ -47,35 +49,65 @@ export class KnownMembers {
 
   /** Says who else must be restored before the member with this name can serve. */
   othersNotice(name: string, backup: RecoveredSnapshot | undefined): string | undefined {
-    const others = this.#members.filter((each) => each.name !== name).map((each) => each.name);
-    if (others.length === 0) return undefined;
+    if (this.#members.length < 2) return undefined;
+    const others = this.names.filter((each) => each !== name);
     // The latest state moves on while a backup follower runs.
     const state = backup && sameStateFlags(backup);
     return `Restore ${others.map(shellWord).join(', ')} in the same way${state ? `, with ${state}` : ''}: the backup has them as members too.`;
   }
 
   /**
-   * For a restore that creates a cluster of the one given member: returns a warning if the backup
-   * has other members, and says how to keep those.
+   * Returns the settings of the member that the user means: the one of that name, or the only one.
+   * Undefined if the snapshot has no members.
+   * @param words the running restore, which a refusal repeats
+   * @throws ToolError if that is open. A cluster of one member would be no safe default, because the
+   *   same command on each machine would split the cluster
    */
-  replacementWarning({
-    name,
-    peerUrls,
-  }: Omit<MemberSettings, 'initialCluster'>): string | undefined {
-    const [only, second] = this.#members;
-    if (only === undefined) return undefined;
-    const restored = `the restored cluster has a single member, ${name}, with the peer URL ${peerUrls}`;
-    if (second !== undefined) {
-      const names = this.#members.map((each) => shellWord(each.name)).join(', ');
-      return `${restored}, but the backup has ${names}; to keep them, restore with --all-members, or each with its --name`;
+  choose(
+    name: string | undefined,
+    words: RestoreWords,
+    backup: RecoveredSnapshot | undefined,
+  ): MemberSettings | undefined {
+    if (this.#isUnreadable) {
+      const message = 'the members in the backup cannot be read: list them with --initial-cluster';
+      throw new ToolError('invalid-argument', message);
     }
-    // If the backup's only member has the same name and listens on loopback, nothing is lost: no
-    // other machine can depend on its peer URL.
-    const isLocal = only.peerUrls.every((url) => /^\w+:\/\/(localhost|127\.0\.0\.1):/.test(url));
-    if (only.name === name && isLocal) return undefined;
-    const had = `the member ${shellWord(only.name)} with ${only.peerUrls.map(shellWord).join()}`;
-    return `${restored}, but the backup has ${had}; to keep that, restore with --name=${shellWord(only.name)}`;
+    const [first, second] = this.#members;
+    if (first === undefined) return undefined;
+    if (second === undefined) {
+      const renamed = { ...first, name: name ?? first.name };
+      return new KnownMembers([renamed]).settingsOf(renamed.name);
+    }
+    const named = name === undefined ? undefined : this.settingsOf(name);
+    if (named !== undefined) return named;
+    const names = this.names.toSorted();
+    const lack = name === undefined ? '--name must say which one this is' : `none is ${name}`;
+    const message = `the backup has the members ${names.join(', ')}, and ${lack}. Nothing was restored.`;
+    const line = (flag: string): string => `  ${repeatedWith(flag, words, backup)}`;
+    const hint = [
+      'to restore the cluster, run on each machine the line of its member:',
+      ...names.map((each) => line(`--name=${each}`)),
+      'for a local copy, which is a cluster of its own:',
+      line(LOCAL_COPY),
+    ];
+    throw new ToolError('invalid-argument', shownText(message), { hint: hint.join('\n') });
   }
+}
+
+/** Returns the running restore with a flag in place of its `--name`, and for the same state. */
+function repeatedWith(
+  flag: string,
+  { command }: RestoreWords,
+  backup: RecoveredSnapshot | undefined,
+): string {
+  const typed = command.slice(command.indexOf('etcdkit') + 1);
+  const kept = typed.filter((word, at) => !/^--name(=|$)/.test(word) && typed[at - 1] !== '--name');
+  // The latest state moves on while a backup follower runs, but all members need the same one.
+  const isFixed = kept.some((word) => /^--(rev|time|until|timeline)(=|$)/.test(word));
+  const state = isFixed || backup === undefined ? [] : (sameStateFlags(backup)?.split(' ') ?? []);
+  const end = kept.includes('--') ? kept.indexOf('--') : kept.length;
+  const added = [...state.filter((word) => !kept.includes(word)), flag];
+  return etcdkitLine(kept.toSpliced(end, 0, ...added), {});
 }
 
 /** Returns the flags that choose the same state of a store again; undefined for a named backup. */
@@ -96,17 +128,21 @@ export function sameStateFlags({
 /**
  * For a restore that takes its members from the full backup. A cluster of outdated ones may never
  * reach a quorum.
- * @param peerUrls those that the full backup has for the restored member
+ * @param member what the full backup has for the restored member
+ * @param isNamed whether the command has a `--name` already
  * @throws ShortfallError if the members are known to have changed up to the restored revision
  */
 export async function requireCurrentMembers(
   backup: RecoveredSnapshot | undefined,
-  peerUrls?: string,
+  member?: MemberSettings,
+  isNamed = true,
 ): Promise<void> {
   if (!backup?.hasOtherMembers) return;
   const known = await KnownMembers.of(backup.path);
-  const recorded = known.settingsOf(known.names[0] ?? '')?.initialCluster ?? 'NAME=PEER_URL,...';
-  const own = peerUrls === undefined ? '' : ` --initial-advertise-peer-urls=${shellWord(peerUrls)}`;
+  const any = member ?? known.settingsOf(known.names[0] ?? '');
+  const recorded = any?.initialCluster ?? 'NAME=PEER_URL,...';
+  const name = member && !isNamed ? ` --name=${shellWord(member.name)}` : '';
+  const own = member ? `${name} --initial-advertise-peer-urls=${shellWord(member.peerUrls)}` : '';
   const text = `the backup has the members as of ${backup.manifest?.startedAt}, and they may have been different at revision ${backup.revision}`;
   const hint = `name the members. For those of the backup, add --initial-cluster=${shellWord(recorded)}${own}`;
   requireNoShortfall([{ kind: 'unconfirmed', text, hint }], 'nothing was restored');

@@ -123,7 +123,7 @@ export async function withPodSettings(
     walDirectory: destination.walDirectory ?? (podWal || undefined),
     peerUrls,
     initialCluster: explicit.initialCluster ?? (await initialClusterFor(name, peerUrls, snapshot)),
-    recordedMembers: 'ignore',
+    fromSnapshot: undefined,
   };
 }
 

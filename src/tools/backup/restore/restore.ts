@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import type { RestoreWords } from '../../../base/recovery-target.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { requireNoShortfall, type Shortfall } from '../../../base/shortfall.js';
 import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
@@ -9,6 +10,7 @@ import {
   type DirectoryOptions,
   type MemberTarget,
   restoreCluster,
+  restoreError,
   restoreMember,
 } from '../../files/snapshot-restore/data-directories.js';
 import { unpackingPrefix } from '../../files/snapshot-restore/restore-target.js';
@@ -33,11 +35,10 @@ export interface RestoreInput extends Pick<DirectoryOptions, 'path' | 'isDisposa
 export interface OneMember extends MemberTarget {
   readonly kind: 'member';
   /**
-   * What to do with the members that the snapshot records. `compare` warns if the restored cluster
-   * has other ones. `adopt` does too, unless one of them has this name: then the recorded peer URLs
-   * and cluster replace the given ones.
+   * Set if the peer URLs and the cluster are only defaults. Those that the snapshot records then
+   * replace them; see {@link KnownMembers.choose}.
    */
-  readonly recordedMembers: 'ignore' | 'compare' | 'adopt';
+  readonly fromSnapshot: { readonly isNamed: boolean; readonly words: RestoreWords } | undefined;
 }
 
 interface AllMembers {
@@ -196,20 +197,20 @@ async function createAllMembers(
   );
 }
 
-/** Applies {@link OneMember.recordedMembers}. The notice is for after the restore. */
+/** Applies {@link OneMember.fromSnapshot}. The notice is for after the restore. */
 async function withRecordedMembers(
   { path, backup }: RestoreInput,
   member: OneMember,
 ): Promise<{ readonly member: MemberTarget; readonly notice?: string | undefined }> {
-  if (member.recordedMembers === 'ignore') return { member };
-  const known = await KnownMembers.of(path);
-  const recorded = member.recordedMembers === 'adopt' ? known.settingsOf(member.name) : undefined;
-  if (recorded === undefined) {
-    const warning = known.replacementWarning(member);
-    return { member, notice: warning && `Warning: ${warning}` };
-  }
-  await requireCurrentMembers(backup, recorded.peerUrls);
-  return { member: { ...member, ...recorded }, notice: known.othersNotice(member.name, backup) };
+  if (member.fromSnapshot === undefined) return { member };
+  const { isNamed, words } = member.fromSnapshot;
+  const known = await KnownMembers.of(path).catch((error: unknown) => {
+    throw restoreError(error);
+  });
+  const recorded = known.choose(isNamed ? member.name : undefined, words, backup);
+  if (recorded === undefined) return { member };
+  await requireCurrentMembers(backup, recorded, isNamed);
+  return { member: { ...member, ...recorded }, notice: known.othersNotice(recorded.name, backup) };
 }
 
 async function warnOfAlarms(

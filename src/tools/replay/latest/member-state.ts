@@ -85,7 +85,8 @@ export async function storedShortfalls(fs: Fs, path: string, name: string): Prom
 async function storedHint(fs: Fs, path: string, lag: Lag, name = path): Promise<string> {
   const isCopy = resolve(name) !== resolve(path);
   const file = isCopy ? 'in member/snap' : shellWord(await databasePath(fs, lag.dataDirectory));
-  return `to use the database as it is, name the file ${file}`;
+  // A restore refuses the file itself if it is known to lack changes.
+  return `to use the database as it is, name ${lag.lastIndex ? 'a copy of ' : ''}the file ${file}`;
 }
 
 async function hasRevision(fs: Fs, path: string, revision: number | undefined): Promise<boolean> {

@@ -8,6 +8,7 @@ import {
   type TemporaryDirectory,
   temporaryDirectory,
 } from '../../../base/platform/files/temporary-directory.js';
+import { isKnownDirectory } from '../../../base/platform/files/whole-file.js';
 import { boundsOf } from '../../../base/range-bounds.js';
 import type { RecoveryTarget } from '../../../base/recovery-target.js';
 import type { CallOptions } from '../../../client/caller.js';
@@ -268,8 +269,14 @@ class OpenedSource implements Source {
     const { state = {}, readsRevisions, isBackup, connect } = this.#request;
     const location = await this.#readableLocation();
     const ofBackups = readsRevisions ? { ...state, revision: undefined } : state;
-    const form = typeof location === 'string' && !isBackup && (await memberFormOf(location));
-    if (typeof location === 'string' && form) {
+    // An archive that is given as a backup is unpacked as one.
+    const mayBeMember =
+      typeof location === 'string' && (!isBackup || (await isKnownDirectory(nodeFs, location)));
+    const form = mayBeMember && (await memberFormOf(location));
+    if (typeof location === 'string' && form && isBackup) {
+      const newPath = () => this.temporaryDirectory();
+      await this.#recover(await asDataDirectory(location, form, newPath, this.#request), state);
+    } else if (typeof location === 'string' && form) {
       requireNoBackups(this.name, ofBackups);
       this.#member = await asDataDirectory(
         location,
