@@ -23,7 +23,7 @@ type Flags = typeof FLAGS;
 export default class PickSurvivor extends DatabaseCommand<Flags> {
   static override summary = 'Finds the best member to recover from after quorum loss';
   static override description =
-    'For disaster recovery after permanent quorum loss. Compares the WALs and the keys of the surviving members, and prints the command that recovers the cluster without dropping a write that one of them has. Changes nothing; the members must be stopped.';
+    'For disaster recovery after permanent quorum loss. Compares the WALs and the keys of the surviving members, and prints the command that recovers the cluster without dropping a write that one of them has. Name the directory of this machine first. Exits with 7 if other members may have had later writes, as with one survivor of three. Changes nothing; the members must be stopped.';
   static override formats = ['simple', 'json', 'table'] as const;
   static override usage = 'pick-survivor <data dir>...';
   static override examples = ['<%= config.bin %> pick-survivor infra1.etcd infra2.etcd'];
@@ -46,8 +46,9 @@ export default class PickSurvivor extends DatabaseCommand<Flags> {
     const { members, best, differences } = found;
     const steps = recoverySteps(found, places, positionals);
     if (format === 'json') {
-      const { command } = steps;
-      await this.write(`${JSON.stringify({ members, best: best?.path, command, differences })}\n`);
+      const commands = { command: best && steps.salvage, force_new_cluster_command: steps.forced };
+      const json = { members, best: best?.path, ...commands, differences };
+      await this.write(`${JSON.stringify(json)}\n`);
     } else {
       await this.write(
         survivorTable(members.map((each) => ({ ...each, path: this.typedPath(each.path) }))),
@@ -58,7 +59,7 @@ export default class PickSurvivor extends DatabaseCommand<Flags> {
     requireNoShortfall(found.shortfalls);
     if (best !== undefined) return;
     const hint = `this saves what is left: ${steps.salvage}`;
-    const options = found.salvageable.length === 0 ? {} : { hint };
+    const options = steps.salvage === undefined ? {} : { hint };
     throw new CommandFailure(
       ExitCode.Error,
       'none of the members can start with intact data',

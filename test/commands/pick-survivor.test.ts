@@ -68,7 +68,7 @@ describe('etcdkit pick-survivor', () => {
     await truncate(join(wal, segment), 0);
     await writeFile(join(wal, segment), Buffer.alloc(4096, 0x55));
     const { stdout } = await pick('early', 'damaged');
-    expect(stdout).toContain('early is the most up to date');
+    expect(stdout).toContain('early is the most up to date of those that can start');
     expect(stdout).toMatch(/damaged .*a part of the log is missing/);
   });
 

@@ -77,7 +77,9 @@ export class Reader {
   /** @param other a member whose directory is left too */
   async pickSurvivor(on: Supervisor, other?: Supervisor): Promise<string> {
     if (other !== undefined) await this.#copyData(other, on, 'cp2.etcd');
-    return this.#type(on, withCopy(QUORUM.pick, other));
+    const step = withCopy(QUORUM.pick, other);
+    const commands = `${step.commands.trim()} && echo 'exit 0' || echo "exit $?"`;
+    return this.#type(on, { ...step, commands });
   }
 
   /** Salvages, installs and starts a member. Returns the report, with the exit code at its end. */

@@ -77,7 +77,7 @@ async function damageTheLatest(cluster: Cluster): Promise<void> {
   );
   expect(alone.split('\n')).toContain(load.acknowledged.at(0));
   expect(alone.split('\n')).not.toContain(load.acknowledged.at(-1));
-  expect(await reader.pickSurvivor(cp1, cp2)).toContain('do not use --force-new-cluster');
+  expect(await reader.pickSurvivor(cp1, cp2)).toContain('Do not use --force-new-cluster');
   expect(await reader.salvage(cp1, cp2)).toMatch(/exit 0$/);
   await reader.addOthers(cp1);
   await load.expectRecovered();
@@ -91,7 +91,9 @@ async function loseIdleQuorum(cluster: Cluster): Promise<void> {
   await load.expectRecovered();
   await crash(cp1, cp2);
   await reader.stop(...members);
-  expect(await reader.pickSurvivor(cp3)).toMatch(/^ {2}etcd --name cp3 .* --force-new-cluster$/m);
+  const picked = await reader.pickSurvivor(cp3);
+  expect(picked).toMatch(/^ {2}etcd --name cp3 .* --force-new-cluster$/m);
+  expect(picked).toMatch(/exit 7$/);
   await reader.forceNewCluster(cp3);
   await reader.addOthers(cp3);
   await load.expectRecovered();

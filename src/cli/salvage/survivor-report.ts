@@ -17,10 +17,10 @@ const COLUMNS = ['DIRECTORY', 'MEMBER', 'COMMITTED', 'LAST ENTRY', 'TERM', 'PROB
 
 /** Command lines for the user to run. */
 interface RecoverySteps {
-  /** The recommended way to continue; undefined if no member can start. */
-  readonly command: string | undefined;
-  /** The `salvage` command that builds a new data directory from the data of all the members. */
-  readonly salvage: string;
+  /** Builds a new data directory from the data of all the members; undefined if they have none. */
+  readonly salvage: string | undefined;
+  /** Goes on with the best member as it is; undefined unless that keeps all that the members have. */
+  readonly forced: string | undefined;
 }
 
 /**
@@ -33,15 +33,13 @@ export function recoverySteps(
   places: readonly MemberPlace[],
   paths: readonly string[],
 ): RecoverySteps {
+  // The result is for the member that is named first. The others may be copies from other machines.
   const sources = salvageable.map((path) => ({ ...places[paths.indexOf(path)], path }));
-  const salvage = salvageCommand(sources, best ? besideOf(best.path, 'new') : 'NEW_DATA_DIR');
-  if (best === undefined) return { command: undefined, salvage };
-  if (hasLaterChanges && sources.length > 0) return { command: salvage, salvage };
-  // The member ran etcd, but `etcd --force-new-cluster` would drop some of its entries or crash.
-  // `etcdkit serve` could start from the directory, but would convert it to etcdkit's format. Only
-  // a salvage gives the user a directory that etcd can use.
-  if (best.program === 'etcd' && !best.isEtcd) return { command: salvage, salvage };
-  return { command: forceNewClusterCommand(best, places[members.indexOf(best)]), salvage };
+  const salvage = sources[0] && salvageCommand(sources, besideOf(sources[0].path, 'new'));
+  // `etcdkit serve` could start where etcd cannot, but would convert the directory to its own format.
+  const isSafe = best !== undefined && !hasLaterChanges && (best.program !== 'etcd' || best.isEtcd);
+  const forced = isSafe ? forceNewClusterCommand(best, places[members.indexOf(best)]) : undefined;
+  return { salvage, forced };
 }
 
 export function survivorTable(members: readonly Survivor[]): Buffer {
@@ -49,11 +47,11 @@ export function survivorTable(members: readonly Survivor[]): Buffer {
 }
 
 /** Returns the lines below the table: how the members' keys differ, and what to do next. */
-export function survivorAdvice(found: Survivors, { command, salvage }: RecoverySteps): string {
+export function survivorAdvice(found: Survivors, steps: RecoverySteps): string {
   const { best, differences } = found;
   const lines = [
     ...differences.map(({ text }) => `${text}.`),
-    ...(best && command ? instructions(found, best, command, salvage) : []),
+    ...(best ? instructions(found, best, steps) : []),
   ];
   return lines.map((line) => `${printable(line)}\n`).join('');
 }
@@ -65,32 +63,35 @@ function cells(survivor: Survivor): string[] {
   return [shownKey(argumentBytes(path)), memberId, ...numbers, shown];
 }
 
-/** Says which member to continue with, and how to go about it. */
+/** Says how to continue, in the order of the guide to disaster recovery. */
 function instructions(
-  { hasLaterChanges, owner }: Survivors,
+  { members, owner }: Survivors,
   best: Survivor,
-  command: string,
-  salvage: string,
+  { salvage, forced }: RecoverySteps,
 ): string[] {
-  const most = `${shownKey(argumentBytes(best.path))} is the most up to date: it has all entries up to ${best.committedIndex}.`;
-  if (command === salvage) {
-    const harm = hasLaterChanges
-      ? 'which would drop later writes that may have been acknowledged'
-      : 'with which etcd would drop entries of this member or stop';
+  const name = shownKey(argumentBytes(best.path));
+  const among = members.some(({ problem }) => problem) ? ' of those that can start' : '';
+  const rank = members.length > 1 ? `is the most up to date${among}: it has` : 'has';
+  const state = `${name} ${rank} all entries up to ${best.committedIndex}.`;
+  if (salvage === undefined || members.some(({ running }) => running)) return [state];
+  const recommended = [
+    state,
+    'If enough members for a quorum can still start, start those. Otherwise this builds a cluster of one from all that is left, for the member that is named first, and prints how to put it in place:',
+    `  ${salvage}`,
+    'Never start the other old members with their data again: they could continue the old cluster beside this one.',
+  ];
+  if (forced === undefined)
     return [
-      most,
-      `If enough members for a quorum can still start, start those. Otherwise do not use --force-new-cluster, ${harm}. This builds a single-member cluster from all that is left, and prints how to put it in place:`,
-      `  ${salvage}`,
+      ...recommended,
+      'Do not use --force-new-cluster: with these files it may lose writes, or fail.',
     ];
-  }
   return [
-    most,
-    'Copy the directory, then continue with this member as a new single-member cluster. Add the other flags that it had, such as those for URLs and TLS:',
-    `  ${command}`,
+    ...recommended,
+    `If no client caches keys, as Kubernetes does, ${name} can go on as it is instead. Copy it first, add its other flags, and restart it without --force-new-cluster once it runs:`,
+    `  ${forced}`,
     ...(owner
-      ? [`Run it as the member's own user (${owner}), or else chown its new files afterwards.`]
+      ? [`Run that as the member's own user (${owner}), or else chown its new files afterwards.`]
       : []),
-    'Once it is running, restart it without --force-new-cluster, and add new members with empty directories. Never start the other old members with their data again: they could continue the old cluster beside this one.',
   ];
 }
 

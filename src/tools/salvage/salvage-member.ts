@@ -28,10 +28,11 @@ import {
   type RestoredCluster,
   restoreSnapshot,
 } from '../files/snapshot-restore/snapshot-restore.js';
-import { mismatchOf } from '../replay/examination/compare-members.js';
+import { requireOneHistory } from '../replay/examination/compare-members.js';
 import { type DirectoryPlace, directoryPlace } from '../replay/examination/directory-place.js';
 import { type OpenMember, withMembers } from '../replay/examination/examine-member.js';
 import { lastIndexOf } from '../replay/examination/judge-evidence.js';
+import { clusterOf } from '../replay/examination/log-end.js';
 import { faultOfPlace, type MemberPlace, memberFiles } from '../replay/examination/member-files.js';
 import type { Loss } from './context/losses.js';
 import type { GivenBackup } from './copies/backup-copies.js';
@@ -118,14 +119,13 @@ async function salvage(options: SalvageOptions): Promise<SalvageReport> {
     const scratch = await scratchDirectory(options, cleanups);
     const { state, identity, ...found } = await runStep('salvaging', options, (onProgress) =>
       withMembers(fs, places, onProgress, async (members) => {
-        await requireOneHistory(members);
+        await requireOneHistory(members, 'give an older copy with --backup');
         const applied = members.map(({ database }) => database?.position?.appliedIndex ?? 0);
         const log = mergeLogs(
           members.flatMap(({ reader }) => reader ?? []),
           Math.max(...applied),
         );
-        const known = members.filter((each) => each.members.length > 0);
-        const cluster = known.sort((a, b) => lastIndexOf(b) - lastIndexOf(a))[0]?.members ?? [];
+        const cluster = clusterOf(members);
         const identity = identityOf(members, cluster, options.name);
         const faults = faultsOf(members);
         let scratchFiles = 0;
@@ -200,18 +200,6 @@ function estimateNotes([first, ...others]: readonly KeyText[]): string[] {
   return [
     `The log has the value of ${keys}, but the version and the creation revision may be wrong.`,
   ];
-}
-
-/** Refuses directories of different clusters, and two directories of the same member. */
-async function requireOneHistory(members: readonly OpenMember[]): Promise<void> {
-  const mismatch = await mismatchOf(members);
-  if (mismatch !== undefined) throw new ToolError('invalid-argument', mismatch);
-  for (const { self, files } of members) {
-    const first = members.find((each) => each.self?.id === self?.id)?.files;
-    if (self === undefined || first === files) continue;
-    const message = `${first?.dataDirectory} and ${files.dataDirectory} belong to the same member`;
-    throw new ToolError('invalid-argument', message, { hint: 'give an older copy with --backup' });
-  }
 }
 
 async function requireUsablePaths(

@@ -14,7 +14,7 @@ import { type Copy, indexOf } from './copies/copy.js';
 import { withoutFalseIndexes } from './copies/false-indexes.js';
 import { memberCopies } from './copies/member-copies.js';
 import { gradeKeys, type SalvagedGrades } from './grade-keys.js';
-import { noteLaterWrites } from './log-evidence/log-end.js';
+import { noteLaterWrites } from './log-evidence/later-writes.js';
 import type { Confirmers } from './reconcile/merge-buckets.js';
 import { type Reconciled, reconcile } from './reconcile/reconcile.js';
 import { emptyState, type StartingState, startingState } from './starting-state.js';

@@ -101,11 +101,14 @@ it('backup restore --to accepts sound files, also without a hash', async () => {
 
 describe.each(['flipped', 'zeroed'])('a data directory with a %s database', (name) => {
   it('is not the best survivor', async () => {
-    const { stdout } = await runCommand(PickSurvivor, [at(name), at('sound'), '-w=json']);
-    expect(JSON.parse(stdout)).toMatchObject({
-      best: at('sound'),
-      members: [{ problem: expect.stringContaining('its database is damaged') }, {}],
-    });
+    const pick = async (directory: string) =>
+      JSON.parse((await runCommand(PickSurvivor, [at(directory), '-w=json'])).stdout);
+    const { best, members } = await pick(name);
+    expect([best, members]).toMatchObject([
+      undefined,
+      [{ problem: expect.stringContaining('its database is damaged') }],
+    ]);
+    expect((await pick('sound')).best).toBe(at('sound'));
   });
 
   it('maps revisions to log entries as the sound one does, because its log is whole', async () => {

@@ -1,4 +1,4 @@
-import { renameSync } from 'node:fs';
+import { cpSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import {
@@ -18,7 +18,8 @@ async function pick(...directories: string[]) {
     ...directories,
     '-w=json',
   ]);
-  return { exitCode, command: String(JSON.parse(String(stdout)).command) };
+  const { command, force_new_cluster_command: forced } = JSON.parse(String(stdout) || '{}');
+  return { exitCode, command: String(command), forced };
 }
 
 describeReleases('pick-survivor', ['main'], (release) => {
@@ -44,8 +45,20 @@ describeReleases('pick-survivor', ['main'], (release) => {
       await member.until('has it', async () => (await member.client.kv.range(LAST)).count === 1);
     await Promise.all(survivors.map((member) => member.end('SIGKILL')));
 
-    const { exitCode, command } = await pick(...directories);
-    expect([exitCode, command]).toEqual([0, expect.stringMatching(/^etcdkit salvage /)]);
+    const [first = '', second = ''] = directories;
+    cpSync(first, join(root, 'copy'), { recursive: true });
+    expect((await pick(first, join(root, 'copy'))).exitCode).toBe(128);
+    const alone = await runLine('etcdkit', ['pick-survivor', first]);
+    expect([alone.exitCode, String(alone.stderr)]).toEqual([
+      7,
+      expect.stringContaining('other members of the cluster may have'),
+    ]);
+    // The result is for the member that is named first, whichever has more.
+    expect((await pick(second, first)).command).toContain(`--to ${second}.new`);
+
+    const { exitCode, command, forced } = await pick(...directories);
+    expect([exitCode, forced]).toEqual([0, undefined]);
+    expect(command).toBe(`etcdkit salvage ${first} ${second} --to ${first}.new`);
     const words = command.split(' ').slice(1);
     expect((await runLine('etcdkit', words)).exitCode).toBe(0);
     const best = survivors.find(({ dataDir }) => words.at(-1) === `${dataDir}.new`);
@@ -57,13 +70,16 @@ describeReleases('pick-survivor', ['main'], (release) => {
     expect((await best.client.kv.range(LAST)).count).toBe(1);
   });
 
-  it('recommends --force-new-cluster if that drops nothing', async () => {
+  it('also offers --force-new-cluster if that drops nothing', async () => {
     const cluster = await ClusterProcesses.start(await tempDir(), { kinds: 'ooo' });
     onTestFinished(() => cluster.stop());
     await cluster.client().kv.put({ key: LAST.key, value: 'acknowledged' });
     await cluster.requireEqualHashes();
     await Promise.all(cluster.members.map((member) => member.end('SIGTERM')));
-    const { exitCode, command } = await pick(...cluster.members.map(({ dataDir }) => dataDir));
-    expect([exitCode, command]).toEqual([0, expect.stringMatching(/--force-new-cluster$/)]);
+    expect(await pick(...cluster.members.map(({ dataDir }) => dataDir))).toEqual({
+      exitCode: 0,
+      command: expect.stringMatching(/^etcdkit salvage /),
+      forced: expect.stringMatching(/--force-new-cluster$/),
+    });
   });
 });

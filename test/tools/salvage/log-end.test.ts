@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import {
   meetsEveryMajority,
   whyEndMayBeLost,
-} from '../../../src/tools/salvage/log-evidence/log-end.js';
+} from '../../../src/tools/replay/examination/log-end.js';
 
 const run = (name: string, isVerified = true) => ({ file: { name }, offset: 80, isVerified });
 const at = (file: string, offset: number) => ({

@@ -1,5 +1,6 @@
 import { crc32c } from '../../../base/crc32c.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { ToolError } from '../../../base/tool-error.js';
 import { formatId } from '../../../member/membership/member.js';
 import { differentPart } from '../../../member/replay/comparison/compare-buckets.js';
 import {
@@ -136,6 +137,25 @@ export function disputesOf(own: NamedDatabase, pairs: readonly DatabasePair[]): 
       pair.revision === undefined ? third.part === undefined : third.confirmed >= revision;
     return !mine.some((third) => third.revision === undefined && confirms(third));
   });
+}
+
+/**
+ * Refuses directories of different clusters, and two directories of the same member.
+ * @param hint what to do about the latter
+ * @throws ToolError
+ */
+export async function requireOneHistory(
+  members: readonly OpenMember[],
+  hint: string,
+): Promise<void> {
+  const mismatch = await mismatchOf(members);
+  if (mismatch !== undefined) throw new ToolError('invalid-argument', mismatch);
+  for (const { self, files } of members) {
+    const first = members.find((each) => each.self?.id === self?.id)?.files;
+    if (self === undefined || first === files) continue;
+    const message = `${first?.dataDirectory} and ${files.dataDirectory} belong to the same member`;
+    throw new ToolError('invalid-argument', message, { hint });
+  }
 }
 
 /** Says why members do not share one history; undefined if nothing shows that. */

@@ -4,18 +4,19 @@ import { ToolError } from '../../../base/tool-error.js';
 import { formatId, isSoleVoter } from '../../../member/membership/member.js';
 import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
 import { endOf } from '../../../storage/offline/log-coverage.js';
-import { compareMembers, mismatchOf, pairText, reachOf, revisionOf } from './compare-members.js';
+import { compareMembers, pairText, requireOneHistory, revisionOf } from './compare-members.js';
 import { changesState } from './database-lag.js';
 import { directoryPlace } from './directory-place.js';
 import type { Progress } from './examine-database.js';
 import { type OpenMember, withMembers } from './examine-member.js';
 import { isRemoved, lastIndexOf } from './judge-evidence.js';
+import { clusterOf, doubtsOfEnd } from './log-end.js';
 import { faultOfPlace, type MemberPlace } from './member-files.js';
 
 /*
  * The work behind `etcdkit pick-survivor`. After a cluster has lost its majority, one member must
- * be restarted as a new cluster with `--force-new-cluster`. This examines the stopped members, and
- * finds the one that would keep the most data.
+ * go on as a new cluster. This examines the stopped members, finds the one that has the most data,
+ * and says whether `--force-new-cluster` would keep all that they have.
  */
 
 /** A stopped member, and how much data it would keep as the only member of a new cluster. */
@@ -62,9 +63,9 @@ export interface Survivors {
     keys: string[];
     text: string;
   }[];
-  /** The paths from which anything can be salvaged, the one that gives the most first. */
+  /** The paths from which anything can be salvaged, in the given order. */
   readonly salvageable: readonly string[];
-  /** A member that still runs may get further writes. */
+  /** Why clients may have been told of writes that none of these members has. */
   readonly shortfalls: readonly Shortfall[];
 }
 
@@ -84,8 +85,7 @@ export async function examineSurvivors(
     if (fault !== undefined) throw new ToolError('failed', fault, { hint });
   }
   return withMembers(fs, places, onProgress, async (examined) => {
-    const mismatch = await mismatchOf(examined);
-    if (mismatch !== undefined) throw new ToolError('invalid-argument', mismatch);
+    await requireOneHistory(examined, 'fetch the directory of another member, or leave one out');
     const { differences: pairs, disputed } = await compareMembers(fs, examined);
     const differences = pairs.map((pair) => {
       const paths = pair.sides.map(({ name }) => name);
@@ -108,23 +108,32 @@ export async function examineSurvivors(
     const own = best && examined[members.indexOf(best)];
     const salvageable = examined
       .filter((each) => lastIndexOf(each) > 0 && !each.files.isInUse)
-      .sort((a, b) => +(b === own) - +(a === own) || reachOf(b) - reachOf(a))
-      .filter(
-        ({ self }, at, all) => !self || all.findIndex((each) => each.self?.id === self.id) === at,
-      )
       .map(({ files }) => files.dataDirectory);
     const owner = own && (await directoryPlace(fs, own.files)).owner;
     const hasLaterChanges = best !== undefined && (await goBeyond(examined, best.committedIndex));
-    const shortfalls = members
-      .filter(({ running }) => running)
+    const running = members
+      .filter((each) => each.running)
       .map(({ path }): Shortfall => {
-        return {
-          kind: 'unconfirmed',
-          text: `A server is using ${path}: stop it, and compare again.`,
-        };
+        const text = `A server is using ${path}: stop it, and compare again.`;
+        return { kind: 'unconfirmed', text };
       });
+    const shortfalls = running.length > 0 || best === undefined ? running : lostWrites(examined);
     return { members, best, hasLaterChanges, owner, differences, salvageable, shortfalls };
   });
+}
+
+/** Says what `salvage` says of these members. */
+function lostWrites(members: readonly OpenMember[]): Shortfall[] {
+  const { ofLogs, areTooFew } = doubtsOfEnd(members, clusterOf(members));
+  const last = Math.max(...members.map(lastIndexOf));
+  const found = ofLogs.map((reason): Shortfall => {
+    return { kind: 'lost-data', text: `writes after entry ${last} may be lost: ${reason}` };
+  });
+  if (!areTooFew) return found;
+  const text = `other members of the cluster may have acknowledged writes after entry ${last}`;
+  const hint =
+    "add another member's directory, even a damaged one; if none is left, go on with the printed command";
+  return [...found, { kind: 'lost-data', text, hint }];
 }
 
 /** Whether any member has a change after an entry. The empty entries of an election are none. */

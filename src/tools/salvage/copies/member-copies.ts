@@ -14,10 +14,10 @@ import {
   withAgreement,
 } from '../../replay/examination/examine-database.js';
 import { atLeastAt, type OpenMember } from '../../replay/examination/examine-member.js';
+import { whyEndMayBeLost } from '../../replay/examination/log-end.js';
 import { receivedIndexOf } from '../../replay/examination/member-files.js';
 import type { Remains } from '../context/remains.js';
 import { complementOf } from '../context/revision-ranges.js';
-import { whyEndMayBeLost } from '../log-evidence/log-end.js';
 import { type Copy, indexOf, positionOf, type RowSource, wholeCopy } from './copy.js';
 import { damagedCopy } from './damaged-copy.js';
 import { commitViews } from './file-views.js';

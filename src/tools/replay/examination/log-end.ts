@@ -1,11 +1,8 @@
-import { endOf } from '../../../storage/offline/log-coverage.js';
 import type { LogOutline } from '../../../storage/offline/log-outline.js';
 import { SEGMENT_BYTES } from '../../../storage/wal/writer.js';
-import type { Examination, OpenMember } from '../../replay/examination/examine-member.js';
-import { isOfDatabase } from '../../replay/examination/finding.js';
-import { isBlank } from '../../replay/examination/judge-evidence.js';
-import type { Losses } from '../context/losses.js';
-import type { Remains } from '../context/remains.js';
+import type { Examination, OpenMember } from './examine-member.js';
+import { isOfDatabase } from './finding.js';
+import { isBlank, lastIndexOf } from './judge-evidence.js';
 
 /*
  * A log does not say where it should end, so a log that has lost its last entries can look sound.
@@ -81,42 +78,32 @@ export function hasItsEnd(member: OpenMember): boolean {
   return whyEndMayBeLost(member) === undefined && !isBlank(member);
 }
 
-/** How far a salvaged state goes. */
-interface StateEnd {
-  readonly revision: number;
-  readonly index: number;
-  /** The last entry that any member's database claims to have. */
-  readonly claimedIndex: number;
+/** Returns the whole cluster, as the most up-to-date of some members knows it. */
+export function clusterOf(members: readonly OpenMember[]): Examination['members'] {
+  const known = members.filter((each) => each.members.length > 0);
+  return known.sort((a, b) => lastIndexOf(b) - lastIndexOf(a))[0]?.members ?? [];
 }
 
-/**
- * Adds a loss for each reason why clients may have been told of writes after the salvaged state.
- */
-export function noteLaterWrites(
-  { members, cluster, log }: Remains,
-  { revision, index, claimedIndex }: StateEnd,
-  losses: Losses,
-): void {
-  const lose = (reason: string): void => {
-    const text = `writes after revision ${revision} may be lost: ${reason}`;
-    losses.addChanges('later-writes', text, revision);
-  };
+/** Why clients may have been told of writes that none of some members has. */
+interface EndDoubts {
+  /** The signs of lost entries in their logs, unless the other logs make up for them. */
+  readonly ofLogs: readonly string[];
+  /** Whether a majority may have stored a write without any of them. */
+  readonly areTooFew: boolean;
+}
+
+export function doubtsOfEnd(
+  members: readonly OpenMember[],
+  cluster: Examination['members'],
+): EndDoubts {
   // A blank member has never heard from a leader. Its directory may have been emptied, so that it
   // has forgotten what it had acknowledged, and it does not count towards a majority.
   const given = members.length > 1 ? members.filter((each) => !isBlank(each)) : members;
-  if (!meetsEveryMajority(given.filter(hasItsEnd), cluster)) {
-    for (const member of members) {
-      const why = whyEndMayBeLost(member);
-      if (why) lose(members.length > 1 ? `in ${member.files.dataDirectory}, ${why}` : why);
-    }
-  }
-  if (log !== undefined && !losses.has('later-writes')) {
-    const end = endOf(log.outline);
-    if (Math.max(index, log.outline.hardState.commit, claimedIndex) > end)
-      lose(`the log ends at entry ${end}`);
-    else if (index < end) lose(`the snapshot of entry ${end} has no usable database`);
-  }
-  if (meetsEveryMajority(given, cluster)) return;
-  const text = `other members of the cluster may have writes after revision ${revision}`;
-  losses.addChanges('peers', text, revision);
+  const suspects = meetsEveryMajority(given.filter(hasItsEnd), cluster) ? [] : members;
+  const ofLogs = suspects.flatMap((member) => {
+    const why = whyEndMayBeLost(member);
+    if (why === undefined) return [];
+    return members.length > 1 ? `in ${member.files.dataDirectory}, ${why}` : why;
+  });
+  return { ofLogs, areTooFew: !meetsEveryMajority(given, cluster) };
 }
