@@ -1,13 +1,16 @@
 /** `--drill` of new backups: a pass means what it says, and a failure costs no backup. */
 
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { IS_WINDOWS } from '../../src/base/platform/system.js';
 import { startPrivateServer } from '../../src/server/private-server.js';
 import { backUp, type StartMember } from '../../src/tools/backup/making/back-up.js';
+import { recordDrillFailure } from '../../src/tools/backup/restore/verify-backup.js';
 import { parseRetention } from '../../src/tools/backup/retention/policy.js';
+import { openStore } from '../../src/tools/stores/open-store.js';
+import { verifyBackup } from '../../src/tools.js';
 import { listed } from '../commands/backup-scene.js';
 import { controlPlane, put } from '../commands/recovery/node.js';
 import { isolateFromAws } from '../support/aws-isolation.js';
@@ -118,11 +121,29 @@ describe.skipIf(IS_WINDOWS)('a backup whose node could not read its Secrets', ()
     expect(await succeed(`backup list ${store}`)).toContain('drill failed');
     const restore = `backup restore ${store} ${key.read} --to-snapshot=${join(root, 'restored')}`;
     expect((await run(restore)).stderr).toMatch(/the last drill of \S+ failed: .*key1/);
+    // Checks are recorded, and retention keeps the last backup that has passed one.
+    const copy = join(root, 'copy');
+    cpSync(store, copy, { recursive: true });
+    const checksOf = (place: string) => [
+      `backup verify ${place} ${key.read}`,
+      `backup verify ${place} ${key.read} --max-age=1h`,
+      `backup list ${place} --max-age=1h`,
+    ];
+    for (const check of checksOf(copy)) {
+      const { exitCode, stdout, stderr } = await run(check);
+      expect([exitCode, stdout + stderr]).toEqual([
+        1,
+        expect.stringMatching(/drill .*failed: .*key1/),
+      ]);
+      expect(stdout).not.toMatch(/Z: sound|window: met/);
+    }
+    await succeed(`backup verify ${copy} ${good[1]} ${key.read}`);
     await succeed(`backup prune ${store} --keep-last=2`);
     expect(await names()).toEqual([...good, expect.any(String)]);
 
     node.setKeys('key2', 'key1');
     expect(await succeed(nightly)).toContain('Removed 3 old backups');
+    for (const check of checksOf(store)) await succeed(check);
   });
 
   it('does not stop backup follow from storing changes, but fails it in the end', async () => {
@@ -151,6 +172,26 @@ it('backup follow --drill goes on with a drilled backup, and with no other', asy
     expect(metric('drill_last_succeeded')).toBe(1);
   }
   expect(await listed(store)).toHaveLength(2);
+});
+
+it('a failed drill counts until one passes, and not against another backup', async () => {
+  const { backup, store, fill, names } = await scene();
+  const age = `backup list ${store} --max-age=1h`;
+  await succeed(backup);
+  await fill(1);
+  await succeed(backup);
+  const [older, newer = ''] = await names();
+  const record = async (reason: string) =>
+    recordDrillFailure(await openStore(store), newer, { at: new Date().toISOString(), reason });
+  await record(`${older}: its file is missing`);
+  await succeed(age);
+  await verifyBackup(store);
+  await record('it could not be completed: no space left on device');
+  expectRefusal(await run(age), 'no space left');
+  await expect(verifyBackup(store)).rejects.toThrow('has failed its last drill');
+  await succeed(`backup verify ${store} --drill`);
+  await succeed(age);
+  await verifyBackup(store);
 });
 
 describe('a drill in a bucket', () => {

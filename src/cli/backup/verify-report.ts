@@ -77,6 +77,7 @@ export class VerifyReport {
 const IS_SOUND = {
   sound: true,
   damaged: false,
+  failed: false,
   doubtful: null,
   unreadable: null,
   refused: null,
@@ -105,6 +106,7 @@ function resultText(check: BackupCheck, isDrilled: boolean): string {
   if (check.state === 'damaged')
     return `${check.part === 'at_rest' || 'start' in check ? 'failed' : 'damaged'}: ${check.problem}`;
   if (check.state === 'doubtful') return `doubtful: ${check.problem}`;
+  if (check.state === 'failed') return `intact, but its last drill failed: ${check.problem}`;
   if (check.state !== 'sound') return `not checked: ${check.problem}`;
   switch (check.part) {
     case 'snapshot': {

@@ -18,7 +18,7 @@ const FLAGS = {
   'max-age': valueFlag(
     'string',
     '',
-    'exit with 1 if the newest state is older than this, such as 2h, or is lost or empty; needs no key',
+    'exit with 1 if the newest state is older than this, such as 2h, or is lost, empty or damaged, or has failed its drill; needs no key',
   ),
   ...STORE_FLAG,
 };

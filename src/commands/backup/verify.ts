@@ -1,5 +1,6 @@
 import { parseAge, parseKeptPeriod } from '../../base/duration.js';
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { lengthText } from '../../base/period.js';
 import { isFile } from '../../base/platform/files/path-kinds.js';
 import { isLatest, type RecoveryTarget } from '../../base/recovery-target.js';
 import { ToolError } from '../../base/tool-error.js';
@@ -29,10 +30,11 @@ import {
   type BackupCheck,
   type CheckOptions,
   checkBackups,
+  DEFAULT_MAX_AGE_MILLIS,
 } from '../../tools/backup/restore/check-backups.js';
 import { unpacking } from '../../tools/sources/open/open-source.js';
 
-const DEFAULT_MAX_AGE = '1h';
+const DEFAULT_MAX_AGE = lengthText(DEFAULT_MAX_AGE_MILLIS);
 
 const FLAGS = {
   all: boolFlag('check all backups of the directory, not only the latest one'),
@@ -40,12 +42,12 @@ const FLAGS = {
   window: valueFlag(
     'string',
     '',
-    'fail unless every state of this period can be restored, such as 14d, apart from up to two days around a restore; checks all backups that it needs',
+    'fail unless every state of this period can be restored, such as 14d; checks all backups that it needs',
   ),
   'max-age': valueFlag(
     'string',
     '',
-    `fail if the newest state is older than this, such as 5m (default with --window: ${DEFAULT_MAX_AGE})`,
+    `fail if the newest state is older than this, such as 5m, or if backups paused for longer around a restore within --window (default with --window: ${DEFAULT_MAX_AGE})`,
   ),
   reindex: boolFlag('rebuild missing or corrupt indexes of the incremental backups being verified'),
   ...STORE_FLAG,
@@ -63,7 +65,7 @@ const FLAGS = {
 export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Verifies the integrity of backups, and tests restores';
   static override description =
-    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also runs a test restore: restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. For Kubernetes it decrypts values with each at-rest key, from the included EncryptionConfiguration or --encryption-provider-config, and fails if a node would not start from its included files, because one is missing or a certificate has expired. The result is recorded in the manifest.\n\nVerifies the latest backup of a directory or bucket, the one that has the state of --rev or --time, the one with --tag or with a name from backup list, or a file: that of a backup, or any snapshot of etcd, which may be compressed with gzip, zip or zstd and encrypted with age. Included files are verified too. Incremental backups are verified and test-restored with their full backup. It also fails if the newest changes are missing, the cluster has come back empty, or all its keys were deleted.\n\nExits with 1 if something is damaged or --window or --max-age is not met, with 3 if a backup is encrypted and the key is missing or wrong, and with 6 if the backup storage refuses a file.';
+    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also runs a test restore: restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. For Kubernetes it decrypts values with each at-rest key, from the included EncryptionConfiguration or --encryption-provider-config, and fails if a node would not start from its included files, because one is missing or a certificate has expired. The result is recorded in the manifest.\n\nVerifies the latest backup of a directory or bucket, the one that has the state of --rev or --time, the one with --tag or with a name from backup list, or a file: that of a backup, or any snapshot of etcd, which may be compressed with gzip, zip or zstd and encrypted with age. Included files are verified too. Incremental backups are verified and test-restored with their full backup. It also fails if the last drill of the backup has failed, the newest changes are missing, the cluster has come back empty, or all its keys were deleted.\n\nExits with 1 if something is damaged or --window or --max-age is not met, with 3 if a backup is encrypted and the key is missing or wrong, and with 6 if the backup storage refuses a file.';
   static override knownAs = [
     'check -r|--repo=DIR => DIR',
     'backup test|drill [DIR] => DIR --drill',
@@ -134,6 +136,10 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     // The worst finding gives the exit code: 1 for damage or doubt, then 6 if the store has refused access
     // to a file, then 3 if an encrypted backup could not be read.
     if (alarm !== undefined) throw alarm;
+    if (states.has('failed')) {
+      const hint = 'correct that and make a new backup, or repeat this command with --drill';
+      throw new CommandFailure(ExitCode.Error, 'a backup has failed its last drill', { hint });
+    }
     if (states.has('damaged') || states.has('doubtful')) throw new CommandFailure(ExitCode.Error);
     if (refusal !== undefined) throw new ToolError('io', refusal);
     if (states.has('unreadable')) {

@@ -3,7 +3,7 @@ import { isError } from '../../base/errors.js';
 import type { LogPosition } from '../../base/history-match.js';
 import { COMPRESSIONS } from '../archives/compression-kind.js';
 import type { EncryptionKeys } from '../encryption/encryption-keys.js';
-import { snapshotFiles } from '../stores/file-names.js';
+import { isBackupName, snapshotFiles } from '../stores/file-names.js';
 
 /*
  * The manifest of a full backup is a JSON file beside the snapshot. It is never encrypted, so backups
@@ -239,6 +239,16 @@ export function lastDrillOf({
 /** Returns why the last drill of a backup has failed, if it has. */
 export function drillFailureOf(manifest: Manifest): string | undefined {
   return lastDrillOf(manifest)?.reason;
+}
+
+/**
+ * Like {@link drillFailureOf}, but only for a fault of this backup. A drill also records here that
+ * another backup has failed, or that the cluster came back empty, which every check looks at anew.
+ */
+export function ownDrillFailure(manifest: Manifest): string | undefined {
+  const { drillProblem, drill_failure: failure } = manifest.verification;
+  const isOfOther = failure?.is_reset || isBackupName(failure?.reason.split(': ')[0] ?? '');
+  return drillProblem ?? (isOfOther ? undefined : failure?.reason);
 }
 
 export function hasPassedDrill(manifest: Manifest): boolean {

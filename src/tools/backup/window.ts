@@ -1,4 +1,4 @@
-import { DAY, isoText, lengthText } from '../../base/period.js';
+import { HOUR, isoText, lengthText } from '../../base/period.js';
 import { isInFuture } from './backup-order.js';
 import { hasLostEnd, type Inventory, lastDoubtWarning } from './inventory.js';
 import { hasUnknownAge } from './manifest.js';
@@ -10,33 +10,30 @@ import { recordedBranch, type StoreTimeline, timelineWith } from './timelines.js
 
 /* Finds how far back a store has every state that its cluster had, also through restores. */
 
-/**
- * The longest time without backups around a restore that a window accepts: the interval of a daily
- * backup, and a day for the repair. Nothing tells whether the cluster was down, or only its backup.
- * A shorter window accepts only its own length, or it could lie almost wholly within the pause.
- */
-const MAX_PAUSE_MILLIS = 2 * DAY;
+/** The greatest age of the newest state, if the user has not given one. */
+export const DEFAULT_MAX_AGE_MILLIS = HOUR;
 
 /** What `backup verify --window` and `--max-age` require of a store. */
 export interface WindowDemand {
   /** Every state of this period before now must be restorable. 0 asks only for the newest state. */
   readonly windowMillis: number;
-  /** The greatest age of the newest state. */
+  /**
+   * The greatest age of the newest state, now and at each restore within the window. Nothing tells
+   * whether the cluster was down before a restore, or only its backup.
+   */
   readonly maxAgeMillis: number;
 }
 
 interface SpanChoice {
   /** The span to begin with. Default: the newest of the store. */
   readonly newest?: Span;
-  /** The window that the spans are for, if one is known. */
-  readonly windowMillis?: number;
+  /** What the spans are for, if that is known. */
+  readonly demand?: WindowDemand | undefined;
 }
 
 /** Returns why a store does not meet a demand; nothing if it does. */
-export function windowProblems(
-  inventory: Inventory,
-  { windowMillis, maxAgeMillis }: WindowDemand,
-): string[] {
+export function windowProblems(inventory: Inventory, demand: WindowDemand): string[] {
+  const { windowMillis, maxAgeMillis } = demand;
   const { spans, nowMillis } = inventory;
   const newest = spans.at(-1);
   const doubt = lastDoubtWarning(inventory);
@@ -57,7 +54,7 @@ export function windowProblems(
   const current = inventory.timelines.at(-1) as StoreTimeline;
   if (current.number !== newest.timeline)
     problems.push(`no backup of timeline ${current.number} can be restored`);
-  const { spans: unbroken, limit } = unbrokenSpans(inventory, { windowMillis });
+  const { spans: unbroken, limit } = unbrokenSpans(inventory, { demand });
   const [{ fromMillis } = newest] = spansWithin(unbroken, windowMillis, nowMillis);
   if (fromMillis > nowMillis - windowMillis) {
     const length = lengthText(Math.max(0, nowMillis - fromMillis));
@@ -84,9 +81,11 @@ export function spansWithin(
  */
 export function unbrokenSpans(
   inventory: Inventory,
-  { newest, windowMillis = Number.POSITIVE_INFINITY }: SpanChoice = {},
+  { newest, demand }: SpanChoice = {},
 ): { readonly spans: Span[]; readonly limit: string } {
-  const maxPauseMillis = Math.min(MAX_PAUSE_MILLIS, windowMillis);
+  const { maxAgeMillis = DEFAULT_MAX_AGE_MILLIS, windowMillis } = demand ?? {};
+  // A window must not lie wholly within a pause.
+  const maxPauseMillis = Math.min(maxAgeMillis, windowMillis || maxAgeMillis);
   const spans = spansAcrossRestores(inventory, newest);
   for (let at = spans.length - 1; at > 0; at--) {
     const limit = restoreGap(inventory, spans[at - 1] as Span, spans[at] as Span, maxPauseMillis);
@@ -143,7 +142,7 @@ function restoreGap(
   if (pause <= maxPauseMillis) return undefined;
   return (
     lostBackupText(inventory, before, after) ??
-    `nothing was backed up for ${lengthText(pause)} before timeline ${after.timeline} began`
+    `nothing was backed up for ${lengthText(pause)} before timeline ${after.timeline} began, which is more than ${lengthText(maxPauseMillis)}`
   );
 }
 

@@ -183,6 +183,8 @@ export async function verifyBackup(
       } else if (check.state === 'doubtful') {
         const message = `${subject} is doubtful, and may have wrong data: ${check.problem}`;
         failure = new ToolError('failed', message);
+      } else if (check.state === 'failed') {
+        failure = new ToolError('failed', `${subject} has failed its last drill: ${check.problem}`);
       } else if (check.state !== 'sound') {
         failure = new ToolError('invalid-input', `${subject} cannot be read: ${check.problem}`);
       } else if ('revision' in check && check.revision >= sound.revision) {

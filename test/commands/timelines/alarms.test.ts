@@ -7,7 +7,8 @@ import { DAY } from '../../../src/base/period.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { jsonLines, Site } from './site.js';
 
-const WINDOW = 'backup verify STORE --window=36h';
+/** The cluster of these tests is down for a day before its restore. */
+const WINDOW = 'backup verify STORE --window=36h --max-age=25h';
 
 /** Returns a site with two backups at revision 5: `old` of some days ago, and `oldest` a day before. */
 async function oldSite(isEncrypted = false, days = 1) {
@@ -154,7 +155,11 @@ describe('a restore does not hide from the window', () => {
     await expectUnmetWindow(site, 'no backup of timeline 2 can be restored');
     await site.backUp();
     await site.succeed(WINDOW);
-    await expectUnmetWindow(site, 'no earlier backup', 'backup verify STORE --window=9d');
+    await expectUnmetWindow(
+      site,
+      'no earlier backup',
+      'backup verify STORE --window=9d --max-age=25h',
+    );
     expect((await site.run('backup verify STORE --all')).stdout).toContain(`${name}: damaged`);
   });
 
@@ -163,7 +168,7 @@ describe('a restore does not hide from the window', () => {
     await site.restore('--for=kubernetes');
     const { name, file } = await backUpDaysAgo(site, 2);
     await site.backUp();
-    const line = 'backup verify STORE --window=84h';
+    const line = 'backup verify STORE --window=84h --max-age=25h';
     await site.succeed(line);
     await replaceFile(site, file.name, 'x');
     await expectUnmetWindow(site, `the backup ${name} cannot be restored`, line);
@@ -201,6 +206,20 @@ describe('a restore does not hide from the window', () => {
     );
   });
 
+  it.each([
+    [30, 1],
+    [0.5, 0],
+  ])('that backups had paused for %d hours: the exit code is %i', async (hours, exitCode) => {
+    const { site } = await oldSite(false, hours / 24);
+    await site.restore('--for=kubernetes');
+    await site.backUp();
+    const metrics = site.newPath();
+    const line = `backup verify STORE --window=${Math.floor(hours) + 20}h --metrics-file=${metrics}`;
+    expect((await site.run(line)).exitCode).toBe(exitCode);
+    const [, seconds] = /^\w+restorable_from\w+ (\S+)/m.exec(await readFile(metrics, 'utf8')) ?? [];
+    expect(Date.now() - 1000 * Number(seconds) > DAY).toBe(exitCode === 0);
+  });
+
   it('that backups had paused for longer than the window', async () => {
     const { site } = await oldSite();
     await site.restore('--for=kubernetes');
@@ -208,9 +227,9 @@ describe('a restore does not hide from the window', () => {
     await expectUnmetWindow(
       site,
       'nothing was backed up for 1d',
-      'backup verify STORE --window=23h',
+      'backup verify STORE --window=23h --max-age=25h',
     );
-    await site.succeed('backup verify STORE --window=25h');
+    await site.succeed('backup verify STORE --window=25h --max-age=25h');
     await site.succeed(`backup list ${site.store} --max-age=1h`);
   });
 });

@@ -3,7 +3,8 @@ import { noBackups } from '../../stores/no-backups.js';
 import type { CatalogEntry } from '../catalog.js';
 import { type Archive, archivesIn } from '../included/archive-name.js';
 import { byBackup, clockWarning, type Inventory, lostEnd, readInventory } from '../inventory.js';
-import { hasUnknownAge, keyText, problemOf } from '../manifest.js';
+import { hasUnknownAge, keyText, ownDrillFailure, problemOf } from '../manifest.js';
+import { furthestOf } from '../segments/chain.js';
 import { changesOf, type StoredChanges } from '../segments/stored-changes.js';
 import { gapText, keySpans, type Span } from '../spans.js';
 import { openStoreOrFolder } from '../stores/backup-location.js';
@@ -91,7 +92,7 @@ export async function listBackups(
     hasArchives: archives.length > 0,
     nowMillis,
     async ageProblem(maxAgeMillis) {
-      const [problem = lostEnd(inventory) ?? damagedLast(inventory)] = windowProblems(inventory, {
+      const [problem = lostEnd(inventory) ?? faultOfNewest(inventory)] = windowProblems(inventory, {
         windowMillis: 0,
         maxAgeMillis,
       });
@@ -154,9 +155,18 @@ function originText(timelines: readonly StoreTimeline[], timeline: StoreTimeline
   return `has no recorded branch point yet, which puts no backup at risk; "backup verify${isLatest ? '' : ' --all'}" looks for it`;
 }
 
-/** A missing manifest does not count, because a backup that is being made gets its manifest last. */
-function damagedLast({ entries }: Inventory): string | undefined {
-  const { name, manifest } = entries.at(-1) ?? {};
-  if (!(manifest instanceof Error) || manifest.isMissing) return undefined;
-  return `the newest backup, ${name}, cannot be used: ${manifest.message}`;
+/** Says what is known to be wrong with the newest backup, or with the one that has the newest state. */
+function faultOfNewest({ entries, timelines }: Inventory): string | undefined {
+  const last = entries.at(-1)?.manifest;
+  // A missing manifest does not count, because a backup that is being made gets its manifest last.
+  if (last instanceof Error && !last.isMissing)
+    return `the newest backup, ${entries.at(-1)?.name}, cannot be used: ${last.message}`;
+  const chains = timelines.at(-1)?.chains ?? [];
+  for (const { manifest } of [chains.at(-1), furthestOf(chains)].flatMap((each) => each ?? [])) {
+    const damage = manifest.verification.problem ?? manifest.verification.changes_problem;
+    if (damage !== undefined) return `the backup ${manifest.name} is damaged: ${damage}`;
+    const failure = ownDrillFailure(manifest);
+    if (failure !== undefined) return `the last drill of ${manifest.name} failed: ${failure}`;
+  }
+  return undefined;
 }

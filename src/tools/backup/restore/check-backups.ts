@@ -19,7 +19,7 @@ import { withoutDoubtful } from '../doubt.js';
 import { KeyTrial } from '../encryption/key-ids.js';
 import { type Inventory, inventoryOf, laterOrphan, lostEnd, readInventory } from '../inventory.js';
 import { type ListedSpan, listedSpans } from '../listing/list-backups.js';
-import { keyText, readableKeys, v2Warning } from '../manifest.js';
+import { keyText, ownDrillFailure, readableKeys, v2Warning } from '../manifest.js';
 import { restorablePeriod } from '../metrics/backup-metrics.js';
 import { updateMetricsFile } from '../metrics/metrics-file.js';
 import { rebuildDatabase } from '../rebuilding/rebuild-database.js';
@@ -70,6 +70,8 @@ import { recordDrillFailure, recordVerification, verifyBackup } from './verify-b
  * can print them as they come.
  */
 
+export { DEFAULT_MAX_AGE_MILLIS } from '../window.js';
+
 export interface CheckOptions extends UnpackSettings, IndexCheckOptions, FileCheckOptions {
   /** Whether all backups of a store are checked. */
   readonly all?: boolean | undefined;
@@ -103,11 +105,11 @@ type DataCheck = { readonly name: string } & (
    * `unreadable`: the file is encrypted, and its contents cannot be checked because the decryption
    * key is missing or wrong. `refused`: the store does not hand out the file, for example because
    * it is archived or permission is denied. `doubtful`: the file is intact, but its member was known
-   * to be damaged.
+   * to be damaged. `failed`: the file is intact, but its last drill has failed, and this check has none.
    */
   | {
       readonly part: 'snapshot' | 'changes';
-      readonly state: 'damaged' | 'doubtful' | 'unreadable' | 'refused';
+      readonly state: 'damaged' | 'doubtful' | 'failed' | 'unreadable' | 'refused';
       readonly problem: string;
     }
 );
@@ -169,10 +171,12 @@ export async function* checkBackups(
     const states = new Set<BackupCheck['state']>();
     const lost = new Set<string>();
     const unread = new Set<string>();
+    const failed = new Set<string>();
     let damage: string | undefined;
     for await (const check of checkTargets(targets, lost, options)) {
       states.add(check.state);
       if (check.state === 'unreadable') unread.add(check.name);
+      if (check.state === 'failed') failed.add(check.name);
       if (check.state === 'damaged' || check.state === 'doubtful') {
         const isOfLast = check.name === targets.at(-1)?.name;
         damage = isOfLast ? check.problem : `${check.name}: ${check.problem}`;
@@ -199,11 +203,13 @@ export async function* checkBackups(
       yield { part: 'reset', problem, timeline, dataTimeline, advice };
     }
     const window =
-      demand && after && (await checkWindow(last.store, after, demand, unread, options));
+      demand &&
+      after &&
+      (await checkWindow(last.store, after, demand, { unread, failed }, options));
     if (window !== undefined) yield window;
     const bytes = last.manifest instanceof Error ? undefined : last.manifest?.file.bytes;
     const isSound = states.size === 1 && states.has('sound') && reset === undefined;
-    const period = after && restorablePeriod(unbrokenSpans(after).spans);
+    const period = after && restorablePeriod(unbrokenSpans(after, { demand }).spans);
     await record(isSound && shortfalls.length === 0, bytes, period);
     // The caller fails on any other result, which is graver.
     if (!isSound || (window?.state ?? 'sound') !== 'sound') return;
@@ -263,19 +269,22 @@ function noticeOfRefusal({ onNotice }: CheckOptions): (error: unknown) => void {
 /**
  * Judges whether a store meets a demand, after its backups have been checked.
  * @param unread the backups that could not be checked for lack of a decryption key
+ * @param failed those whose last drill has failed
  */
 async function checkWindow(
   store: BackupStore,
   inventory: Inventory,
   demand: WindowDemand,
-  unread: ReadonlySet<string>,
+  { unread, failed }: Record<'unread' | 'failed', ReadonlySet<string>>,
   options: CheckOptions,
 ): Promise<WindowCheck> {
   const { windowMillis } = demand;
-  const unbroken = unbrokenSpans(inventory, { windowMillis });
+  const unbroken = unbrokenSpans(inventory, { demand });
   const spans = listedSpans(spansWithin(unbroken.spans, windowMillis, inventory.nowMillis));
   const problems = windowProblems(inventory, demand);
   const needed = neededChains(await withoutOtherKeys(store, inventory, options), demand);
+  const unsound = needed.findLast(({ manifest }) => failed.has(manifest.name));
+  if (unsound !== undefined) problems.push(`the last drill of ${unsound.manifest.name} failed`);
   let state: WindowCheck['state'] = 'sound';
   if (problems.length > 0) state = 'damaged';
   else if (needed.some(({ manifest }) => unread.has(manifest.name))) state = 'unreadable';
@@ -479,8 +488,10 @@ async function* checkTarget(
     const omitted = chain && v2Warning(chain.manifest);
     if (omitted !== undefined) options.onNotice?.(`Warning: ${omitted}`);
     const { revision, keys } = snapshot;
-    if (doubt === undefined) yield { name, part: 'snapshot', state: 'sound', revision, keys };
-    else yield { name, part: 'snapshot', state: 'doubtful', problem: doubt };
+    const failure = chain && !options.startMember ? ownDrillFailure(chain.manifest) : undefined;
+    if (doubt !== undefined) yield { name, part: 'snapshot', state: 'doubtful', problem: doubt };
+    else if (failure) yield { name, part: 'snapshot', state: 'failed', problem: failure };
+    else yield { name, part: 'snapshot', state: 'sound', revision, keys };
   }
   if (changes instanceof SegmentDamage || changes instanceof SegmentRefusal) {
     lost.add(changes.segment.file);
