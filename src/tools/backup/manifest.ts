@@ -150,6 +150,11 @@ export interface Manifest {
   readonly accepted_empty?: number | undefined;
   /** The ids that the cluster had before it was restored under this one. */
   readonly succeeds?: readonly string[] | undefined;
+  /**
+   * Set if the cluster has run without a break since this earlier timeline, while another cluster
+   * with the same id has written to the store; see `timelines/same-id.ts`.
+   */
+  readonly resumes_timeline?: number | undefined;
   /** Set if the member served keys of the v2 API, which no snapshot has. */
   readonly omits_v2_keys?: true | undefined;
   /** The fault that the member was known to have, as a clause; see `doubt.ts`. */

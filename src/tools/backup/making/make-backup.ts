@@ -30,6 +30,7 @@ import { type Pruned, removeExpired } from '../retention/prune.js';
 import { NO_WINDOW_WARNING } from '../retention/retention.js';
 import { type Chain, chainOf } from '../segments/chain.js';
 import { hasTag } from '../tags.js';
+import { clustersWarning, isSharedId } from '../timelines/clusters.js';
 import { changeText, unrecoveredChange } from '../timelines/history-change.js';
 import { looksReset } from '../timelines/reset.js';
 import { historyChanges, timelinesOf } from '../timelines.js';
@@ -181,7 +182,9 @@ function historyWarning(
   earlier: readonly Chain[],
   latest: Manifest,
 ): string | undefined {
-  const change = unrecoveredChange(historyChanges([...earlier, chainOf(latest, [])]), latest);
+  const chains = [...earlier, chainOf(latest, [])];
+  if (isSharedId(chains, latest.clusterId)) return clustersWarning(chains);
+  const change = unrecoveredChange(historyChanges(chains), latest);
   return change && changeText(store, change);
 }
 
@@ -234,7 +237,8 @@ async function backUpIfDue(job: BackupJob, run: BackupRun): Promise<MadeBackup> 
   }
   const secret = keys && (await machineSecret(nodeFs, nodeRandom, machineSecretPath(environment)));
   if ('path' in source) return importSnapshot(job, run, source, secret);
-  if (due !== undefined) {
+  // The backup that the store has may be that of another cluster with this id.
+  if (due !== undefined && !isSharedId(chains, source.clusterId.toString(16))) {
     // A backup that is dated after now does not count: it was made while a clock was wrong.
     const latest = await latestBackup(store, source.clusterId.toString(16), nodeClock.wallMillis());
     const made = latest && Date.parse(latest.startedAt) >= due ? latest : undefined;

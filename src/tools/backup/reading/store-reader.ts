@@ -15,6 +15,7 @@ import { indexedFile } from '../segments/segment-index.js';
 import { type BackupTarget, backupTargets } from '../stores/backup-location.js';
 import { inventoryWithin } from '../stores/inventory-within.js';
 import { Ancestry } from '../timelines/ancestry.js';
+import { isSharedId } from '../timelines/clusters.js';
 import {
   type BranchPoint,
   earlierTimelines,
@@ -165,8 +166,10 @@ export class StoreReader {
     const { timeMillis, timeline } = state;
     const { store, keys } = this.#access;
     const { timelines } = this.#ancestry;
+    const id = clusterId?.toString(16) ?? '';
+    const isShared = isSharedId(this.#targets[0]?.inventory?.chains ?? [], id);
     const chains =
-      latestTimelineOf(timelines, clusterId?.toString(16))?.chains ??
+      (isShared ? undefined : latestTimelineOf(timelines, id)?.chains) ??
       (await storedChains(this.location, this.#targets, { timeMillis, timeline }));
     const newest = chains.at(-1);
     if (newest === undefined)

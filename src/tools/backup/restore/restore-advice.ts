@@ -12,7 +12,7 @@ import { drillFailureOf, keyText } from '../manifest.js';
 import { plansFor, type RecoveryPlan } from '../rebuilding/recovery-plan.js';
 import { type Chain, furthestOf, revisionFlags } from '../segments/chain.js';
 import { coveredTimes } from '../spans.js';
-import { clusterIdOf, clustersOf } from '../timelines/clusters.js';
+import { clusterName, clustersOf, clustersText } from '../timelines/clusters.js';
 import { alarmingChanges, changeText } from '../timelines/history-change.js';
 
 /*
@@ -168,9 +168,9 @@ export function requireOneCluster(
       .filter((span) => cluster.some(({ manifest }) => manifest === span.chains[0]?.manifest))
       .flatMap((span) => choiceIn(span.chains) ?? [])
       .slice(-1)
-      .map((choice) => `for the cluster ${clusterIdOf(cluster.at(-1) as Chain)}: ${choice}`),
+      .map((choice) => `for the cluster ${clusterName(cluster, clusters)}: ${choice}`),
   );
-  const message = `${location} has backups of ${clusters.length} clusters: name the file to restore`;
+  const message = `${location} has backups of ${clustersText(clusters)}: name the file to restore`;
   throw new ToolError('invalid-argument', message, { hint: lines.join('\n') || undefined });
 }
 

@@ -1,7 +1,9 @@
+import { counted } from '../../../base/counted.js';
 import { isInFuture } from '../backup-order.js';
+import { isDoubtful } from '../doubt.js';
 import type { Manifest } from '../manifest.js';
-import { type Chain, lastMillis } from '../segments/chain.js';
-import { timelinesOf } from '../timelines.js';
+import { type Chain, completeMillis, lastMillis } from '../segments/chain.js';
+import { type StoreTimeline, timelinesOf } from '../timelines.js';
 
 /*
  * Decides which backups of a store belong to the same cluster. The cluster id is not enough,
@@ -9,7 +11,8 @@ import { timelinesOf } from '../timelines.js';
  * the old one, and takes over its store: retention and restores treat both as one cluster. A stray
  * cluster that somebody has pointed at the same store must not do that.
  *
- * This file reads manifests only. `predecessors.ts` gathers the evidence when a backup is made.
+ * Nor does one id mean one cluster. This file reads manifests only. `predecessors.ts` and
+ * `same-id.ts` gather the evidence when a backup is made.
  */
 
 /**
@@ -19,36 +22,119 @@ import { timelinesOf } from '../timelines.js';
 const MORE_KEYS = 100;
 
 /**
- * Groups the backups of a store by cluster. A cluster that was restored under a new id is the same
- * one, unless the old one has gone on writing beside it.
+ * Groups the backups of a store by cluster. A cluster that was restored, even under a new id, is the
+ * same one, unless the old one has gone on writing beside it.
  * @param chains oldest first. Each group keeps that order
  */
 export function clustersOf(chains: readonly Chain[]): Chain[][] {
-  if (new Set(chains.map(clusterIdOf)).size === 1) return [[...chains]];
   const place = new Map(chains.map((chain, at) => [chain, at]));
   const byPlace = (a: Chain | undefined, b: Chain | undefined): number =>
     (place.get(a as Chain) ?? 0) - (place.get(b as Chain) ?? 0);
-  const clusters: Chain[][] = [];
-  const timelines = timelinesOf(chains).map((timeline) => timeline.chains);
-  for (const history of timelines.sort(([a], [b]) => byPlace(a, b))) {
-    const first = history[0] as Chain;
-    const isPredecessor = (cluster: readonly Chain[]): boolean =>
-      byPlace(cluster.at(-1), first) < 0 && succeeds(first.manifest, cluster);
+  const timelines = timelinesOf(chains).sort((a, b) => byPlace(a.chains[0], b.chains[0]));
+  const clusters: { side: Side; readonly chains: Chain[] }[] = [];
+  for (const timeline of timelines) {
+    const first = timeline.chains[0] as Chain;
+    const side = sideOf(timeline, timelines);
+    const namesakes = clusters.filter(
+      (each) =>
+        clusterIdOf(each.chains.at(-1) as Chain) === clusterIdOf(first) &&
+        !isFollowedBeside(each.chains, timeline),
+    );
+    const isPredecessor = ({ chains: cluster }: (typeof clusters)[number]): boolean =>
+      clusterIdOf(cluster.at(-1) as Chain) !== clusterIdOf(first) &&
+      byPlace(cluster.at(-1), first) < 0 &&
+      succeeds(first.manifest, cluster);
     const cluster =
-      clusters.findLast((each) => clusterIdOf(each.at(-1) as Chain) === clusterIdOf(first)) ??
+      (side === 'later' && namesakes.length === 1 ? namesakes[0] : undefined) ??
+      namesakes.findLast((each) => each.side === side) ??
       clusters.findLast(isPredecessor);
-    if (cluster === undefined) clusters.push([...history]);
-    else cluster.push(...history);
-    cluster?.sort(byPlace);
+    if (cluster === undefined) {
+      clusters.push({ side, chains: [...timeline.chains] });
+      continue;
+    }
+    cluster.side = side;
+    cluster.chains.push(...timeline.chains);
+    cluster.chains.sort(byPlace);
   }
-  return clusters;
+  return clusters.map((cluster) => cluster.chains);
+}
+
+/**
+ * Tells the clusters of one id apart. A cluster that is known to have run beside another has the
+ * number of its first timeline. The other timelines lie `between` the backups of such a cluster, or
+ * are `later` than all of them.
+ */
+type Side = number | 'between' | 'later';
+
+function sideOf(timeline: StoreTimeline, all: readonly StoreTimeline[]): Side {
+  const id = clusterIdOf(timeline.chains[0] as Chain);
+  const resuming = all.filter(
+    (each) => clusterIdOf(each.chains[0] as Chain) === id && resumedBy(each) !== undefined,
+  );
+  if (resuming.every(({ number }) => number < timeline.number)) return 'later';
+  const firsts = resuming.flatMap((each) => resumedBy(each) ?? []);
+  // What came before the first of them is its past.
+  const number = resumedBy(timeline) ?? Math.max(timeline.number, Math.min(...firsts));
+  return firsts.includes(number) ? number : 'between';
+}
+
+/** Returns the first timeline of a cluster that is known to have run beside another with its id. */
+export function resumedBy({ chains }: StoreTimeline): number | undefined {
+  return chains.find(({ manifest }) => manifest.resumes_timeline)?.manifest.resumes_timeline;
+}
+
+/** Whether a backup follower has stored states of a cluster after another history had begun. */
+function isFollowedBeside(cluster: readonly Chain[], { chains, change }: StoreTimeline): boolean {
+  const first = chains[0] as Chain;
+  const followed = cluster.findLast(({ segments }) => segments.length > 0);
+  // The rows of a damaged member differ without a second cluster, and a file's date may be wrong.
+  const isProof = change !== undefined && !isDoubtful(first) && !first.manifest.imported;
+  return (
+    isProof &&
+    followed !== undefined &&
+    !isDoubtful(followed) &&
+    followed.untilMillis > completeMillis(first.manifest) &&
+    !isMisdated(followed, first.manifest)
+  );
+}
+
+/**
+ * A backup that existed before `first`, but is dated after it, was made with a wrong clock. Its times
+ * do not show that its cluster has gone on.
+ */
+function isMisdated({ manifest }: Chain, first: Manifest): boolean {
+  return (
+    first.made_after?.includes(manifest.name) === true &&
+    isInFuture(Date.parse(manifest.startedAt), Date.parse(first.startedAt))
+  );
+}
+
+/** Whether several clusters of a store have this id, so that it does not choose their backups. */
+export function isSharedId(chains: readonly Chain[], clusterId: string): boolean {
+  const isOwn = (cluster: readonly Chain[]) => clusterIdOf(cluster.at(-1) as Chain) === clusterId;
+  return clustersOf(chains).filter(isOwn).length > 1;
+}
+
+/** Names a cluster by its id and, if another has that too, by what its last backup holds. */
+export function clusterName(cluster: readonly Chain[], clusters: readonly Chain[][]): string {
+  const { clusterId, keys, revision } = (cluster.at(-1) as Chain).manifest;
+  const namesakes = clusters.filter((each) => clusterIdOf(each.at(-1) as Chain) === clusterId);
+  if (namesakes.length === 1) return clusterId;
+  return `${clusterId} with ${counted(keys, 'key')} at revision ${revision}`;
+}
+
+/** If clusters share an id, a later timeline may be that of any of them, so their number is unknown. */
+export function clustersText(clusters: readonly Chain[][]): string {
+  const ids = new Set(clusters.map((cluster) => clusterIdOf(cluster.at(-1) as Chain)));
+  return `${ids.size < clusters.length ? 'several' : ids.size} clusters`;
 }
 
 /** Returns a warning if a store has the backups of several clusters. */
 export function clustersWarning(chains: readonly Chain[]): string | undefined {
-  const ids = clustersOf(chains).map((cluster) => clusterIdOf(cluster.at(-1) as Chain));
-  if (ids.length < 2) return undefined;
-  return `this store has backups of ${ids.length} clusters (${ids.join(', ')}), so a restore needs the name of a file; give each cluster its own store`;
+  const clusters = clustersOf(chains);
+  if (clusters.length < 2) return undefined;
+  const names = clusters.map((cluster) => clusterName(cluster, clusters));
+  return `this store has backups of ${clustersText(clusters)} (${names.join(', ')}), so a restore needs the name of a file; give each cluster its own store`;
 }
 
 /**
@@ -58,16 +144,12 @@ export function clustersWarning(chains: readonly Chain[]): string | undefined {
 function succeeds(first: Manifest, cluster: readonly Chain[]): boolean {
   const last = cluster.at(-1) as Chain;
   const startedMillis = Date.parse(first.startedAt);
-  // A backup that existed before `first`, but is dated after it, was made with a wrong clock. Its
-  // times do not show that the old cluster has gone on.
-  const isMisdated = ({ manifest }: Chain): boolean =>
-    first.made_after?.includes(manifest.name) === true &&
-    isInFuture(Date.parse(manifest.startedAt), startedMillis);
   // If the old cluster has gone on storing, that shows in its last chain, or in its last chain that
   // has segments. Earlier chains are not looked at, because their times may come from a clock that
   // was ahead.
   const ends = [last, cluster.findLast(({ segments }) => segments.length > 0) ?? last];
-  if (ends.some((chain) => lastMillis(chain) > startedMillis && !isMisdated(chain))) return false;
+  if (ends.some((chain) => lastMillis(chain) > startedMillis && !isMisdated(chain, first)))
+    return false;
   if (
     cluster.some(({ manifest }) => manifest.name === first.branch?.backup) &&
     first.raftIndex < first.revision

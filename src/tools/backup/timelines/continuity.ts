@@ -23,8 +23,10 @@ import {
   type StoreTimeline,
   timelinesOf,
 } from '../timelines.js';
+import { resumedBy } from './clusters.js';
 import { type NewBackup as NewSnapshot, predecessorsOf } from './predecessors.js';
 import { hasCompactedPut, lastCreations, lastRows, matchSamples, RowSample } from './row-sample.js';
+import { resumedTimeline } from './same-id.js';
 import { changeRows, type StoreReading, unlessUnreadable } from './stored-rows.js';
 
 /*
@@ -79,8 +81,13 @@ export async function placedManifest(
   const manifest = succeeds.length === 0 ? compared : { ...compared, succeeds };
   const timelines = timelinesOf([...earlier, chainOf(manifest, [])]);
   const own = timelines.at(-1) as StoreTimeline;
-  if (match.isSuspect && own.chains.length > 1)
-    return { ...manifest, timeline: Math.max(...known.map(({ number }) => number)) + 1 };
+  const next = Math.max(...known.map(({ number }) => number)) + 1;
+  const resumes_timeline = await resumedTimeline(backup, known, own.chains.length === 1);
+  if (resumes_timeline !== undefined) {
+    const isContinued = resumedBy(own) === resumes_timeline && !match.isSuspect;
+    return { ...manifest, resumes_timeline, timeline: isContinued ? own.number : next };
+  }
+  if (match.isSuspect && own.chains.length > 1) return { ...manifest, timeline: next };
   // A recorded number is final. If a restore is only suspected, stored changes may yet disprove it.
   const isSuspected = timelines.length > 1 && own.chains.length === 1 && own.change === undefined;
   return isSuspected ? manifest : { ...manifest, timeline: own.number };
