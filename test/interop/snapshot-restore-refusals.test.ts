@@ -23,7 +23,18 @@ const REFUSED: readonly [string, readonly string[], ((text: string) => string)?]
     (text) => text.replace(/exists$/, 'not empty or could not be read'),
   ],
   ['a log directory in use', ['{source}', '--data-dir', '{new}', '--wal-dir', '{used}']],
-  ['a name that is not in the cluster', ['{source}', '--data-dir', '{new}', '--name', 'zz']],
+  [
+    'a name that is not in the cluster',
+    [
+      '{source}',
+      '--data-dir',
+      '{new}',
+      '--name',
+      'zz',
+      '--initial-cluster',
+      'default=http://localhost:2380',
+    ],
+  ],
   ['an invalid URL', ['{source}', '--data-dir', '{new}', '--initial-cluster', 'default=localhost']],
   [
     'a URL given twice',

@@ -43,7 +43,8 @@ const VERDICTS = [
 const READERS = [
   'snapshot status FILE',
   'snapshot restore FILE --skip-hash-check --data-dir=OUT',
-  'snapshot restore FILE --skip-hash-check --data-dir=OUT --format=etcdkit',
+  'snapshot restore COPY --skip-hash-check --data-dir=OUT',
+  'snapshot restore COPY --skip-hash-check --data-dir=OUT --format=etcdkit',
   'snapshot restore PACKED --skip-hash-check --data-dir=OUT',
   'get / --prefix --from=PACKED',
   'get / --prefix --from=DIR',
@@ -87,20 +88,24 @@ it.each(scaledSeeds(30))(
     const names = {
       DIR: join(home, 'm'),
       FILE: join(home, 'm/member/snap/db'),
+      // A restore refuses a database whose WAL has later changes.
+      COPY: join(home, 'copy.db'),
       PACKED: join(home, 'db.gz'),
       OUT: join(home, 'out'),
     };
     if (seed % 3 === 0) {
+      await cp(written.database, names.COPY);
       await etcdkit(
-        `snapshot restore ${written.database} --skip-hash-check --format=etcdkit --data-dir=${names.DIR}`,
+        `snapshot restore ${names.COPY} --skip-hash-check --format=etcdkit --data-dir=${names.DIR}`,
       );
       names.FILE += '.lmdb';
     } else await cp(written.path, names.DIR, { recursive: true });
     await writeFile(names.FILE, damaged(await readFile(names.FILE), random));
+    await cp(names.FILE, names.COPY);
     await writeFile(names.PACKED, gzipSync(await readFile(names.FILE)));
     for (const line of [...VERDICTS, ...READERS]) {
       const { stdout, stderr } = await etcdkit(
-        line.replace(/DIR|FILE|PACKED|OUT/g, (name) => names[name as keyof typeof names]),
+        line.replace(/DIR|FILE|COPY|PACKED|OUT/g, (name) => names[name as keyof typeof names]),
       );
       const report =
         stderr.replace(/^.*\b(info|warn)\b.*\n/gm, '') + (VERDICTS.includes(line) ? stdout : '');

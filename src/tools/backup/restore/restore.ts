@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { isErrno } from '../../../base/platform/errno.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import type { RestoreWords } from '../../../base/recovery-target.js';
 import { shellWord } from '../../../base/shell-word.js';
@@ -205,10 +206,11 @@ async function withRecordedMembers(
   if (member.fromSnapshot === undefined) return { member };
   const { isNamed, words } = member.fromSnapshot;
   const known = await KnownMembers.of(path).catch((error: unknown) => {
-    throw restoreError(error);
+    // The restore reports a missing file next, in etcd's words.
+    if (!isErrno(error, 'ENOENT')) throw restoreError(error);
   });
-  const recorded = known.choose(isNamed ? member.name : undefined, words, backup);
-  if (recorded === undefined) return { member };
+  const recorded = known?.choose(isNamed ? member.name : undefined, words, backup);
+  if (!known || recorded === undefined) return { member };
   await requireCurrentMembers(backup, recorded, isNamed);
   return { member: { ...member, ...recorded }, notice: known.othersNotice(recorded.name, backup) };
 }
