@@ -58,7 +58,7 @@ export interface Backup {
 /**
  * Makes a backup of a cluster. The snapshot comes from the first endpoint that is up to date. If
  * the endpoints belong to several clusters, the cluster that most of them serve is backed up. A
- * failure leaves no file behind, except for a ShortfallError: the backup is then stored, but is
+ * failure leaves no incomplete backup behind. After a ShortfallError the backup is stored, but is
  * doubtful or lacks the cluster's v2 keys.
  * @param to a directory, or an `s3://`, `az://` or `gs://` URL
  * @throws ToolError, RpcError

@@ -84,8 +84,12 @@ export class Claims {
       const backup = CLAIM_FILE.exec(name)?.[1];
       if (backup === undefined || ageMillis < this.#abandonedMillis) continue;
       // The process may have been killed between publishing the manifest and releasing the name.
-      const isComplete = entries.some((entry) => entry.name === manifestFile(backup));
-      const removal = isComplete ? this.#files.remove(name) : this.#removeFiles(backup, entries);
+      const hasManifest = (some: readonly StoreEntry[]): boolean =>
+        some.some((entry) => entry.name === manifestFile(backup));
+      // Or it was only slow, or this clock is ahead, and it has finished since the listing.
+      const present = hasManifest(entries) ? entries : await this.#files.entries();
+      const isComplete = hasManifest(present);
+      const removal = isComplete ? this.#files.remove(name) : this.#removeFiles(backup, present);
       // Ignore a failed removal: this cleanup must not prevent the caller from making a backup.
       const failure = await removal.catch((error: unknown) => unlessRefused(error) ?? error);
       // Credentials that may not delete leave the claim of every backup, so trying them all would

@@ -6,7 +6,7 @@ import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { readCatalog } from '../../../src/tools/backup/catalog.js';
 import { DirectoryStore } from '../../../src/tools/stores/directory-store.js';
 import { SimulatedFs } from '../../support/simulated-fs.js';
-import { snapshotImage, sourceOf, storeBackup } from './support.js';
+import { readChains, snapshotImage, sourceOf, storeBackup } from './support.js';
 
 const OPERATIONS: readonly FsOperation[] = ['open', 'write', 'sync', 'rename', 'syncDirectory'];
 /** A backup calls each operation fewer times than this. */
@@ -48,7 +48,7 @@ describe('runBackup', () => {
     ]);
   });
 
-  it.each(OPERATIONS)('leaves nothing behind, whichever %s fails', async (operation) => {
+  it.each(OPERATIONS)('leaves nothing or a whole backup, whichever %s fails', async (operation) => {
     await backUp();
     const before = await fs.readDirectory('/backups');
     let failures = 0;
@@ -62,6 +62,12 @@ describe('runBackup', () => {
       if (error === undefined) break;
       failures++;
       expect(String(error)).toContain('no space left on device');
+      // Another program may have seen a manifest whose name was not synced, and pruned for it.
+      const [, published] = await readChains(store);
+      if (published !== undefined) {
+        expect([operation, published.restorable !== undefined]).toEqual(['syncDirectory', true]);
+        await store.removeBackup(published.manifest.name);
+      }
       expect(await fs.readDirectory('/backups')).toEqual(before);
     }
     expect(failures).toBeGreaterThan(0);

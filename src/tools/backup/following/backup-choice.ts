@@ -423,11 +423,19 @@ export class BackupChoice {
     this.#comparedMillis.users = this.#options.clock.monotonicMillis();
     const verdict = await this.#watches.users.compareWith(manifest);
     if (verdict === 'changed') {
+      // Another backup follower may have removed an earlier mark.
+      extended.areUsersMarked = false;
       await this.#markUsers(extended);
       changed.add('users');
     } else if (verdict === 'same') {
       sameUntil.users = Math.max(sameUntil.users, received);
-      if (extended.areUsersMarked) await this.#unmarkUsers(extended);
+      if (extended.areUsersMarked && (await this.#unmarkUsers(extended))) {
+        // The users may have changed since the comparison, and another backup follower's mark of that
+        // may have gone with the others.
+        const again = await this.#compareUsers(extended, received);
+        if (again !== 'same') await this.#markUsers(extended);
+        return again;
+      }
     }
     return verdict;
   }
@@ -439,8 +447,11 @@ export class BackupChoice {
     extended.areUsersMarked = true;
   }
 
-  /** The marks were written while the users could not be read, and have turned out needless. */
-  async #unmarkUsers(extended: ExtendedBackup): Promise<void> {
+  /**
+   * The marks were written while the users could not be read, and have turned out needless.
+   * @returns whether they are gone
+   */
+  async #unmarkUsers(extended: ExtendedBackup): Promise<boolean> {
     const { store } = this.#options;
     try {
       for (const { name } of await store.list()) {
@@ -454,6 +465,7 @@ export class BackupChoice {
       // Some stores allow no removals. A new full backup ends the doubt too.
       extended.changed.add('users');
     }
+    return !extended.areUsersMarked;
   }
 
   /**

@@ -5,11 +5,12 @@ import { FileGrowth } from '../../../storage/file-growth.js';
 import { membersDigest, storedMembers } from '../../files/snapshot-restore/stored-members.js';
 import { SnapshotFile } from '../../files/snapshots/snapshot-save.js';
 import { claimName } from '../../stores/claims.js';
+import type { BackupStore } from '../../stores/store.js';
 import { laterNames } from '../backup-order.js';
-import { writeManifest } from '../catalog.js';
+import { readManifest, writeManifest } from '../catalog.js';
 import { OwnKeys } from '../encryption/key-ids.js';
 import type { IncludedFiles } from '../included/inclusion.js';
-import { keyKindOf, type Manifest } from '../manifest.js';
+import { keyKindOf, type Manifest, ManifestError } from '../manifest.js';
 import { requireEncryption } from '../plain-backups.js';
 import type { Chain } from '../segments/chain.js';
 import { placedManifest } from '../timelines/continuity.js';
@@ -79,6 +80,7 @@ export async function runBackup(job: BackupJob, draft: Draft): Promise<StoredBac
     throw error;
   });
   const { name, startedAt } = claimed;
+  let mayBePublished = false;
   try {
     const stored = await storeSnapshot(job, draft, name, { file: snapshot, growth });
     const files = await inclusion?.store(store, { name, revision: stored.revision });
@@ -118,6 +120,7 @@ export async function runBackup(job: BackupJob, draft: Draft): Promise<StoredBac
         await import('./drill-new-backup.js')
       ).drillNewBackup({ ...backup, facts: stored, files }, job.drill));
     const manifest = drilled ? { ...placed, verification: drilled.verification } : placed;
+    mayBePublished = true;
     await writeManifest(store, manifest);
     // The claim is the hidden file that has reserved the name (`claims.ts`). A failure to remove it
     // is ignored: it does not affect a complete backup, and a later backup cleans it up.
@@ -126,13 +129,23 @@ export async function runBackup(job: BackupJob, draft: Draft): Promise<StoredBac
   } catch (error) {
     // Remove the backup, because a file may have been published although the store reported an
     // error. If the store refuses to remove the file, the claim stays: the file is not listed, and
-    // a later backup removes it.
-    await store.removeBackup(name).catch(() => {});
+    // a later backup removes it. But a backup with a manifest stays, because another program may
+    // already have removed older ones for it.
+    if (!mayBePublished || (await lacksManifest(store, name)))
+      await store.removeBackup(name).catch(() => {});
     signal?.throwIfAborted();
     throw error;
   } finally {
     await snapshot.discard();
   }
+}
+
+/** False also if the store does not tell. */
+async function lacksManifest(store: BackupStore, name: string): Promise<boolean> {
+  return readManifest(store, name).then(
+    () => false,
+    (error: unknown) => error instanceof ManifestError,
+  );
 }
 
 /**

@@ -39,6 +39,7 @@ import {
   judgeSelected,
   type Selection,
 } from './retention.js';
+import { StandingDecisions } from './standing-decisions.js';
 import { numbersToRecord, recordNumbers } from './timeline-numbers.js';
 
 /*
@@ -187,20 +188,23 @@ async function* pruneBackups(
 ): AsyncGenerator<Pruned> {
   const chains = new Map(inventory.chains.map((chain) => [chain.manifest.name, chain]));
   const refusals: StoreError[] = [];
-  const decisions =
+  const judge = (state: Inventory): Decision[] =>
     options.selection === undefined
-      ? judgeBackups(inventory, options, latest)
-      : judgeSelected(inventory, options, options.selection);
+      ? judgeBackups(state, options, latest && storedVersionOf(latest, state))
+      : judgeSelected(state, options, options.selection);
+  const standing = new StandingDecisions(store, inventory, judge);
+  const decisions = standing.planned;
   const numbers = numbersToRecord(inventory, options.isDryRun ? [] : decisions);
   const areNumbersRecorded = (await recordNumbers(store, numbers)) === undefined;
   try {
-    for (const decision of decisions) {
+    for (const planned of decisions) {
       options.signal?.throwIfAborted();
+      const decision = options.isDryRun ? planned : await standing.confirm(planned);
       const chain = chains.get(decision.name);
       const lacksWindow = chain?.stored.length !== 0 && !chain?.windowMillis;
       const pruned = { ...decision, lacksWindow };
       try {
-        if (!options.isDryRun) await carryOut(store, inventory, decision, chain?.manifest);
+        if (!options.isDryRun) await carryOut(store, standing.inventory, decision, chain?.manifest);
       } catch (error) {
         if (!isFileRefusal(error)) throw error;
         if (error.refusal === 'locked')
@@ -216,6 +220,11 @@ async function* pruneBackups(
     if (warning !== undefined) options.onWarning?.(warning);
   }
   if (refusals.length > 0) throw refusals[0];
+}
+
+/** A drill may have failed since a backup was made. */
+function storedVersionOf(made: Manifest, { chains }: Inventory): Manifest {
+  return chains.find(({ manifest }) => manifest.name === made.name)?.manifest ?? made;
 }
 
 /** Removes the files that a decision gives up: the whole backup, or only its stored changes. */

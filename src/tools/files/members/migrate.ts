@@ -61,13 +61,13 @@ export async function migrateDataDirectory(
   options: MigrateOptions,
 ): Promise<void> {
   const place = await memberDatabase(dataDirectory);
-  const log = await logFacts(join(place.member, 'wal'));
   const lock =
     place.kind === 'bbolt'
       ? await lockFile(place.path, options.lockTimeoutMillis)
       : await acquireDirectoryLock(place.member);
   try {
-    await migrate(place, log, options);
+    // The WAL is read under the lock, because a server may write to it until then.
+    await migrate(place, await logFacts(join(place.member, 'wal')), options);
   } finally {
     await lock.release();
   }

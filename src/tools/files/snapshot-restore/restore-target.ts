@@ -250,8 +250,11 @@ async function makeDirectory(fs: Fs, path: string): Promise<void> {
     await fs.makeDirectory(path, { recursive: true, mode: DIRECTORY_MODE });
     for (const directory of made.toReversed()) await fs.syncDirectory(dirname(directory));
   } catch (error) {
-    const top = made.at(-1);
-    if (top !== undefined) await fs.removeTree(top);
+    // Another restore may have created the same parents meanwhile, and filled them.
+    for (const directory of made) {
+      const names = await fs.readDirectory(directory).catch(() => undefined);
+      if (names?.length === 0) await fs.removeTree(directory);
+    }
     throw new RestoreError(fileErrorText('mkdir', path, error), error);
   }
 }

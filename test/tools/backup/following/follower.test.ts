@@ -1,9 +1,12 @@
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
 import { Client } from '../../../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
+import { UsersWatch } from '../../../../src/tools/backup/following/users-watch.js';
+import { parseMark } from '../../../../src/tools/backup/segments/marks.js';
 import { fileHashKv } from '../../../../src/tools/files/keys/file-hash-kv.js';
 import { FollowedCluster } from '../segments/support.js';
+import { readChains } from '../support.js';
 
 let etcd: TestEtcd;
 let client: Client;
@@ -90,3 +93,23 @@ it('does not extend the backups of a cluster that went back to an earlier state'
   other.close();
   await restored.stop();
 });
+
+it.each([true, false])(
+  'keeps the mark of users that change while it removes marks: %s',
+  async (changes) => {
+    await cluster.start();
+    const unreadable = vi.spyOn(UsersWatch.prototype, 'compareWith').mockResolvedValue('hidden');
+    onTestFinished(() => unreadable.mockRestore());
+    await cluster.stored(await put());
+    unreadable.mockRestore();
+    const remove = cluster.store.remove.bind(cluster.store);
+    cluster.store.remove = async (name) => {
+      // Another backup follower would now write a mark with this very name.
+      if (changes && parseMark(name)?.kind === 'users') await client.auth.roleAdd('new');
+      return remove(name);
+    };
+    await cluster.stop();
+    const [first] = await readChains(cluster.store);
+    expect(Number.isFinite(first?.usersChangedAt)).toBe(changes);
+  },
+);
