@@ -90,7 +90,7 @@ const JSON_COMMANDS = `get /app/ --prefix
   wal follow data --from=45 &
   backup list plain
   backup verify plain --drill
-  backup restore plain --data-dir=restored
+  backup restore plain --data-dir=restored --initial-cluster=default=http://localhost:2380
   backup restore plain --to=ENDPOINT --prefix=/app/ --dry-run
   backup run --to=new-backups
   backup follow --to=new-changes &

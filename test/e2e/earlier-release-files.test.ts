@@ -91,6 +91,9 @@ function upgraded(recorded: readonly string[]): readonly string[] {
   const line = argv.join(' ');
   // These plans have keys in conflict.
   if (/^(undelete|backup restore) .*--dry-run/.test(line)) return [...argv, '--keep-existing'];
+  // The copy is then replayed into the original, so it must be another cluster.
+  if (line.startsWith('backup restore plain --data-dir=restored'))
+    return [...argv, '--initial-cluster=default=http://localhost:2380'];
   // The last write of the recorded member is only in its WAL.
   if (line.startsWith('data du data ')) return argv.with(2, 'data/member/snap/db.lmdb');
   return argv;

@@ -132,9 +132,11 @@ async function checkAgreement(
   const expected = verdicts.length === 0 ? 0 : 1;
   assert.equal(await code(Verify), expected, 'verify');
   if (aged.shape === 'wal-dir') return;
+  // One member of several may lack acknowledged writes.
+  const ofStartable = aged.shape === 'cluster' ? 7 : 0;
   assert.equal(
     await code(PickSurvivor),
-    verdicts[0]?.id === 'data-damaged' ? 1 : 0,
+    verdicts[0]?.id === 'data-damaged' ? 1 : ofStartable,
     'pick-survivor',
   );
   const snap = join(aged.members[0].dataDirectory, 'member', 'snap');
@@ -195,7 +197,8 @@ async function checkSalvage(given: Case, words: readonly string[]) {
 /** Returns the keys after a restore of only the database, or undefined if that is refused. */
 async function restoredAlone(dataDirectory: string): Promise<Map<string, string> | undefined> {
   const to = `${dataDirectory}.restored`;
-  const words = [dataDirectory, `--data-dir=${to}`, '--skip-hash-check'];
+  const alone = '--initial-cluster=default=http://localhost:2380';
+  const words = [dataDirectory, `--data-dir=${to}`, '--skip-hash-check', alone];
   return (await runCommand(SnapshotRestore, words)).exitCode === 0 ? keysIn(to) : undefined;
 }
 

@@ -913,11 +913,15 @@ describe('several members', () => {
     const [a, b, c] = await three({ logFrom: 13 });
     await rm(a.database);
     for (const { log } of [b, c]) await flip(log, 'v4.');
-    for (const command of [Doctor, PickSurvivor]) {
+    // The user of pick-survivor names the member that goes on first.
+    for (const [command, order] of [
+      [Doctor, [b, c, a]],
+      [PickSurvivor, [a, b, c]],
+    ] as const) {
       const { stdout, stderr } = await runCommand(command, paths([a, b, c]));
-      expect(stdout + stderr).toContain(`etcdkit salvage ${paths([b, c, a]).join(' ')} --to`);
+      expect(stdout + stderr).toContain(`etcdkit salvage ${paths([...order]).join(' ')} --to`);
+      expect(await salvage([...order])).toMatchObject(PROVED);
     }
-    expect(await salvage([b, c, a])).toMatchObject(PROVED);
   });
 
   it('that are all damaged are not advised to salvage one alone', async () => {

@@ -416,7 +416,9 @@ it.each(
   const revision = await put();
   await followers.stored(revision);
   expect((await restore(store, key)).revision).toBe(revision);
-  expect((await restore(store, key, `--rev=${toRevision}`)).revision).toBe(toRevision);
+  // The member has another peer URL than it had then.
+  const earlier = [`--rev=${toRevision}`, '--initial-cluster=default=http://localhost:2380'];
+  expect((await restore(store, key, ...earlier)).revision).toBe(toRevision);
   const [old] = (await inventory()).entries;
   for (let day = 0; day < 3; day++) await followers.wait(DAY + HOUR);
   expect((await runCommand(BackupPrune, [store, '--keep-within=1d'])).stdout).toMatch(
