@@ -128,7 +128,9 @@ it('a restore refuses the database that etcd has left behind, and one that was n
   const directory = await oursWith({});
   await serve(directory, 'newer');
   await cp(at('ours-etcd', ETCD), join(directory, ETCD));
-  expectRefusal(await restore(join(directory, ETCD)), 'is out of date');
+  expectRefusal(await restore(join(directory, ETCD)), 'lacks later changes');
+  const words = [join(directory, ETCD), '--skip-hash-check', `--data-dir=${await tempDir()}`];
+  expectRefusal(await runCommand(SnapshotRestore, words, { program: 'etcdutl' }), 'is out of date');
   expect(await restore(join(directory, OWN))).toMatchObject({ exitCode: 0 });
   const unused = await tempDir();
   await (await LmdbBackend.open({ fs: nodeFs, clock: nodeClock, directory: unused })).close();
