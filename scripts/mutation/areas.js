@@ -51,7 +51,8 @@ export const AREAS = {
   },
   sound: {
     sources: [
-      'src/tools/salvage/{log-evidence/log-end,log-evidence/named-revisions,starting-state,apply-log,grade-keys}.ts',
+      'src/tools/replay/examination/log-end.ts',
+      'src/tools/salvage/{log-evidence/later-writes,log-evidence/named-revisions,starting-state,apply-log,grade-keys}.ts',
       'src/tools/salvage/reconcile/*.ts',
       'src/storage/offline/merged-log.ts',
       'src/tools/replay/examination/compare-members.ts',

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { Client } from '../../src/client/client.js';
+import SnapshotRestore from '../../src/commands/snapshot/restore.js';
 import { LmdbBackend } from '../../src/storage/backend/lmdb.js';
 import { FINGERPRINT_KEY } from '../../src/storage/entry-fingerprint.js';
 import { snapshotDatabaseName } from '../../src/storage/snap/snapshot-file.js';
@@ -13,6 +14,7 @@ import { startEtcd } from '../../src/testing.js';
 import { snapshotIndexOf } from '../../src/tools/files/members/outdated-database.js';
 import { startOurs } from '../e2e/follow/scene.js';
 import { LogLines } from '../member/bootstrap/take-over.js';
+import { runCommand } from '../support/run-command.js';
 import { makeTempDir, type TempDir, tempDir } from '../support/temp-dir.js';
 import { expectRefusal, run, succeed } from './support.js';
 

@@ -99,7 +99,7 @@ export async function judgeStart(
 }
 
 /** A restore starts the Raft log again, so the log may be too short to have made all revisions. */
-function wasRestored(manifest: Manifest): boolean {
+export function wasRestored(manifest: Manifest): boolean {
   const { revision, raftIndex, bumped_to } = manifest;
   return bumped_to !== undefined || (revision > 1 && raftIndex < fewestEntries(manifest));
 }

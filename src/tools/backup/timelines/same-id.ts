@@ -5,6 +5,7 @@ import { type Chain, furthestOf } from '../segments/chain.js';
 import { hasNewBump, type StoreTimeline } from '../timelines.js';
 import { resumedBy } from './clusters.js';
 import type { NewBackup } from './predecessors.js';
+import { wasRestored } from './reset.js';
 import { matchSamples } from './row-sample.js';
 
 /*
@@ -32,7 +33,9 @@ export async function resumedTimeline(
   const inherited = beginsTimeline ? undefined : resumedBy(latest);
   if (inherited !== undefined || isDoubtful(backup) || latest.chains.every(isDoubtful))
     return inherited;
-  // Otherwise the backup must have rows that the latest timeline has dropped. Its log proves nothing,
+  // The clients of a cluster that began empty may have repeated the earlier writes.
+  if (!beginsTimeline && !wasRestored((latest.chains[0] as Chain).manifest)) return undefined;
+  // After a restore, the backup must have rows that the restore has dropped. Its log proves nothing,
   // because that of a restored cluster may in time outgrow the one from before.
   const after = beginsTimeline ? 0 : (furthestOf(latest.chains) as Chain).end.revision;
   const continued = await continuedBy(
