@@ -48,7 +48,7 @@ export function commandReference(manifest: ManifestCommands): string {
     '# Commands',
     '`etcdkit COMMAND --help` explains each command, with examples. The flags of `serve` are in [Server settings](server.md).',
     '## Global flags',
-    'Commands accept these flags before or after their name. Those that connect to a cluster also read each from a variable: `--dial-timeout` from `ETCDCTL_DIAL_TIMEOUT`. Setting both a flag and its variable is an error, as in etcdctl. Under the name `etcdkit`, an empty variable makes way for its flag.',
+    'Commands accept these flags before or after their name. Those that connect to a cluster also read each from a variable: `--dial-timeout` from `ETCDCTL_DIAL_TIMEOUT`. Under the name `etcdkit`, [a flag wins over its variable](command-line.md#logins). `etcdctl` refuses the two together, as etcd does.',
     flagTable(flagRows(PROGRAMS.etcdkit.globalFlags)),
     '## Exit codes',
     'A name such as `conflict` is a kind of shortfall: something that the command could not do. With `-w json`, the [last line of stderr](command-line.md#error-codes) lists them.',

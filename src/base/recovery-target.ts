@@ -14,6 +14,7 @@ export function isLatest({ revision, timeMillis, timeline }: RecoveryTarget): bo
 
 /** The words of the running restore, which a refusal repeats. They are not quoted. */
 export interface RestoreWords {
+  /** The first is the name of the program. */
   readonly command: readonly string[];
   /** The flags that name the decryption keys. */
   readonly keyFlags: readonly string[];

@@ -1,9 +1,9 @@
-import { emptiedIn } from '../base/command-variables.js';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { CONFIRM_FLAGS } from '../cli/args/grammar.js';
 import { ClientCommand, type ClientContext } from '../cli/bases/client-command.js';
 import type { Section } from '../cli/catalog/programs.js';
+import { targetFlags } from '../cli/connection/target-flags.js';
 import { DEL_FLAGS, DEL_USAGE, deleteRequest } from '../cli/etcdctl/kv/del.js';
 import { warnBeforeRangeDelete } from '../cli/etcdctl/kv/range-warning.js';
 import { writeOutput } from '../cli/output/output.js';
@@ -91,7 +91,7 @@ export default class Del extends ClientCommand<typeof FLAGS> {
     { client, session }: ClientContext,
   ): Promise<void> {
     if (!this.terminal.errorIsTerminal || deleted === 0 || rangeEnd.length === 0) return;
-    const deletion = { ...input, variables: emptiedIn(this.terminal.environment) };
+    const deletion = { ...input, connection: targetFlags(input, this.terminal.environment) };
     const path = input.flags['save-to'];
     if (path !== '') {
       this.terminal.error(`To restore them: ${importCommand(deletion, path)}\n`);

@@ -1,3 +1,4 @@
+import { etcdkitLine } from '../base/command-variables.js';
 import { boolFlag, type FlagValues, type ValueType, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { isPublicFile } from '../base/platform/files/public-file.js';
@@ -135,10 +136,8 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
 
   /** Says where the files are that `--keep-failed` has kept. */
   #tellKeptFiles({ logFile }: KeptRun, cluster: Cluster): void {
-    const data = shellWord(cluster.member(0).dataDirectory ?? '');
-    this.terminal.error(
-      `The server log is ${shellWord(logFile)}. To see its data: etcdkit ui ${data}\n`,
-    );
+    const command = etcdkitLine(['ui', cluster.member(0).dataDirectory ?? '']);
+    this.terminal.error(`The server log is ${shellWord(logFile)}. To see its data: ${command}\n`);
   }
 
   /** Runs the program, and meanwhile serves the requests that it makes with `etcdkit fault`. */

@@ -122,7 +122,7 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     let summary: HistorySummary;
     if (layout === 'actions') {
       const question = actionsQuestion({ ...options, limit: Number(flags.limit), maySkipEarlier });
-      const connection = revertFlags(input, names);
+      const connection = revertFlags(input, names, this.terminal);
       const printer = new ActionPrinter({ ...shown, history, connection });
       summary = await this.answer([request], question, printer);
     } else {

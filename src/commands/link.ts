@@ -1,8 +1,8 @@
 import { dirname, join, resolve } from 'node:path';
+import { etcdkitLine } from '../base/command-variables.js';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { removeLeftovers } from '../base/platform/files/leftovers.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import { shellWord } from '../base/shell-word.js';
 import { shownText } from '../base/shown-key.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { BaseCommand } from '../cli/bases/base-command.js';
@@ -72,7 +72,7 @@ export default class Link extends BaseCommand<typeof FLAGS> {
         ? otherProgram(name, { programs, directory }, searchPath)
         : undefined;
       if (other !== undefined) {
-        const command = `etcdkit link ${name}${dir === '' ? '' : ` --dir ${shellWord(dir)}`}`;
+        const command = etcdkitLine(['link', name, ...(dir === '' ? [] : ['--dir', dir])]);
         this.terminal.out(
           `${shownText(other)} ${TEXTS.taken}; to link the name anyway: ${command}\n`,
         );

@@ -1,3 +1,4 @@
+import { etcdkitLine } from '../base/command-variables.js';
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { requireNoShortfall } from '../base/shortfall.js';
@@ -12,7 +13,7 @@ import { memberPlaces, WAL_DIRS_FLAG } from '../cli/sources/member-places.js';
 import { namedSource } from '../cli/sources/named-source.js';
 import { UNPACK_FLAGS } from '../cli/sources/source-flags.js';
 import { undoneBySignals } from '../cli/terminal/interruption.js';
-import { commandLine, installCommand, startCommand } from '../tools/doctor/advice.js';
+import { installCommand, startCommand } from '../tools/doctor/advice.js';
 import { alarmWarnings } from '../tools/files/database/stored-alarms.js';
 import {
   type SalvageFormat,
@@ -153,7 +154,7 @@ function nextCommand(
   format: SalvageFormat,
 ): string {
   if (format === 'snapshot') {
-    return commandLine(['etcdkit', 'snapshot', 'restore', to, '--data-dir=DATA_DIR']);
+    return etcdkitLine(['snapshot', 'restore', to, '--data-dir=DATA_DIR']);
   }
   return startCommand({ path: to, program: format === 'etcdkit' ? format : program }, member);
 }

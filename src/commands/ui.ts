@@ -1,7 +1,6 @@
 import { once } from 'node:events';
 import { argumentBytes } from '../base/argument-bytes.js';
 import { keyText } from '../base/bytes.js';
-import { variablesIn } from '../base/command-variables.js';
 import { errorMessage } from '../base/errors.js';
 import { valueFlag } from '../base/flags/declaration.js';
 import { prefixRange } from '../base/key-range.js';
@@ -116,7 +115,6 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     const logs = await this.#readLogs(flags.log, period, namesSource || flags.prometheus !== '');
     const pastOf = async (session?: Session): Promise<Past> => ({
       logs,
-      variables: variablesIn(this.terminal.environment),
       prometheus: await prometheusSource(
         this.parsedArguments,
         session?.context,

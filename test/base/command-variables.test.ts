@@ -1,41 +1,29 @@
 import { expect, it } from 'vitest';
-import { emptiedIn, etcdkitLine, variablesIn } from '../../src/base/command-variables.js';
+import {
+  etcdkitLine,
+  etcdkitWords,
+  repeatedVariables,
+  withoutLogin,
+} from '../../src/base/command-variables.js';
 
-function line(words: string, ...settings: string[]): string {
-  const environment = Object.fromEntries(settings.map((each) => `ETCDCTL_${each}`.split('=')));
-  return etcdkitLine(words.split(' '), variablesIn({ ...environment, HOME: '/' }));
-}
-
-it('a command empties the variables of its flags, and no others', () => {
-  expect(line('get k --endpoints=a --cacert=c', 'ENDPOINTS=b', 'CACERT=d', 'USER=u')).toBe(
-    'ETCDCTL_ENDPOINTS= ETCDCTL_CACERT= etcdkit get k --endpoints=a --cacert=c',
+it('a repeated line has the address of its shell and what was emptied, but no secret', () => {
+  const variables = repeatedVariables({
+    ETCDCTL_ENDPOINTS: 'https://u:secret@[::1]:2379',
+    ETCDCTL_USER: 'root:secret',
+    ETCDCTL_CERT: '',
+    ETCDCTL_WRITE_OUT: '',
+  });
+  expect(etcdkitLine(['get', 'a b'], variables)).toMatch(
+    /^ETCDCTL_ENDPOINTS='https:\S+\[::1\]:2379' ETCDCTL_CERT= etcdkit get 'a b'$/,
   );
-  expect(line('get k --endpoints=a', 'USER=u')).toBe('etcdkit get k --endpoints=a');
-  expect(line('get -- --endpoints=a', 'ENDPOINTS=b')).toBe('etcdkit get -- --endpoints=a');
+  expect(Object.values(variables).join()).not.toContain('secret');
 });
 
-it('a command that was printed passes on what it has emptied', () => {
-  expect(line('get k --endpoints=a', 'ENDPOINTS=', 'PASSWORD=')).toBe(
-    'ETCDCTL_ENDPOINTS= ETCDCTL_PASSWORD= etcdkit get k --endpoints=a',
-  );
+it('a flag takes the place of its variable', () => {
+  expect(etcdkitWords(['endpoints'], { ETCDCTL_ENDPOINTS: 'a' })).toEqual(['etcdkit']);
 });
 
-it('an emptied address stays empty without its flag, or the line would reach another cluster', () => {
-  expect(line('get k --kubeadm', 'ENDPOINTS=', 'CERT=', 'WRITE_OUT=')).toBe(
-    'ETCDCTL_ENDPOINTS= ETCDCTL_CERT= etcdkit get k --kubeadm',
-  );
-});
-
-it('a command that repeats flags keeps the variables that the first one has used', () => {
-  const environment = { ETCDCTL_ENDPOINTS: '', ETCDCTL_DISCOVERY_SRV: 'd', ETCDCTL_USER: 'u' };
-  expect(etcdkitLine(['get', '--context=c', '--endpoints=a'], emptiedIn(environment))).toBe(
-    'ETCDCTL_ENDPOINTS= etcdkit get --context=c --endpoints=a',
-  );
-});
-
-it('discovery does not take the place of its endpoints', () => {
-  expect(line('get k --endpoints=a', 'DISCOVERY_SRV=d')).toBe(
-    'ETCDCTL_DISCOVERY_SRV= etcdkit get k --endpoints=a',
-  );
-  expect(line('get k', 'DISCOVERY_SRV=d')).toBe('etcdkit get k');
+it('only a login that the shell has is emptied', () => {
+  const shell = { ETCDCTL_PASSWORD: 'secret', ETCDCTL_CERT: 'c' };
+  expect(etcdkitLine(['doctor'], withoutLogin(shell))).toBe('ETCDCTL_PASSWORD= etcdkit doctor');
 });

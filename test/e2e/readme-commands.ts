@@ -19,7 +19,7 @@ export function testReadmeIn(shell: 'bash' | 'zsh'): void {
     const output = await runBlocks(blocks, { cwd, shell, endpoint: etcd.endpoint });
     expect(output).toContain('1 key was taken back');
     expect(output).toContain('applied at revision 4');
-    expect(output).toContain('/app/color\nred\n');
+    expect(output).toContain('/etcdkit-demo/color\nred\n');
     expect(output).not.toMatch(/Error|not found/);
   });
 }

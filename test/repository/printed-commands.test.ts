@@ -30,11 +30,15 @@ it("only the builder writes the doctor's commands of etcdkit", () => {
   ).toHaveLength(1);
 });
 
-it('a line that adds --endpoints by itself is fitted to the variables of the shell', () => {
-  // `context set`, which this file prints, reads no variables.
-  const exempt = ['src/cli/connection/login-scope.ts'];
-  const unfitted = files.filter(
-    ({ path, code }) => !exempt.includes(path) && !code.includes('etcdkitLine('),
-  );
-  expect(uses(unfitted, /--endpoints[= ]\$\{|['"`]--endpoints=[A-Z]/)).toEqual([]);
+it('no command with arguments is put together by hand', () => {
+  // A command in quotes that has no value filled in only names that command.
+  const byHand = /(?:[`"]|\\n +|: )etcdkit (?!needs|cannot|version|pipe)[a-z][a-z -]* \S*\$\{/;
+  expect(uses(files, byHand)).toEqual([]);
+  const example = { ...files[0], text: 'const hint = `etcdkit revert --rev=$' + '{last}`;' };
+  expect(uses([example as SourceFile], byHand)).toHaveLength(1);
+});
+
+it('only the builder adds --endpoints to a line', () => {
+  const others = files.filter(({ code }) => !code.includes('etcdkitLine('));
+  expect(uses(others, /--endpoints[= ]\$\{|['"`]--endpoints=[A-Z]/)).toEqual([]);
 });

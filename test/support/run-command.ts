@@ -82,14 +82,15 @@ export async function runLine(
     stdin = '',
     environment = {},
     outIsTerminal = false,
-  }: Pick<CommandOptions, 'stdin' | 'environment' | 'outIsTerminal'> = {},
+    errorIsTerminal = false,
+  }: Pick<CommandOptions, 'stdin' | 'environment' | 'outIsTerminal' | 'errorIsTerminal'> = {},
 ): Promise<{ stdout: Buffer; stderr: Buffer; exitCode: number }> {
   const stdout: Buffer[] = [];
   const stderr: Buffer[] = [];
   const exitCode = await runCommandLine(sourceDispatcher(program), argv, {
     environment,
     stdin: Readable.from(stdin.length === 0 ? [] : [stdin], { objectMode: false }),
-    errorIsTerminal: false,
+    errorIsTerminal,
     outIsTerminal,
     out: (content) => void stdout.push(Buffer.from(content)),
     error: (content) => void stderr.push(Buffer.from(content)),

@@ -1,10 +1,10 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
+import { etcdkitLine } from '../../base/command-variables.js';
 import { errorMessage } from '../../base/errors.js';
 import type { Flags, NoFlags } from '../../base/flags/declaration.js';
 import { clampToSafe, parseGoUint } from '../../base/flags/flag-values.js';
 import { quoteGo } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { shellWord } from '../../base/shell-word.js';
 import { isLmdbFile } from '../../storage/offline/database.js';
 import {
   type BboltBucket,
@@ -62,7 +62,7 @@ export abstract class BboltCommand<
       const what = own === path ? name : `${name} doesn't exist; ${quoteGo(argumentBytes(own))}`;
       const message = `${what} is an etcdkit database, whose format is LMDB and not bbolt`;
       throw new CommandFailure(ExitCode.Error, message, {
-        hint: `"etcdkit db verify ${shellWord(own)}" checks it, and "etcdkit dump-db" reads it`,
+        hint: `"${etcdkitLine(['db', 'verify', own])}" checks it, and "etcdkit dump-db" reads it`,
       });
     }
     const stat = await nodeFs.stat(path);

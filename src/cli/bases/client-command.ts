@@ -4,7 +4,6 @@ import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { diagnosisText } from '../../client/diagnosis.js';
 import { PROGRAMS, type ProgramName } from '../catalog/programs.js';
-import { harmlessVariables } from '../connection/environment.js';
 import { callFailure, Session } from '../connection/session.js';
 import { addKeysOfSource, decodeOptions } from '../decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../exit.js';
@@ -80,10 +79,8 @@ export abstract class ClientCommand<
       inheritedFlags: this.#inheritedFlags(),
       values: flags,
       given,
-      ownVariables: [
-        ...this.ownVariables,
-        ...harmlessVariables(this.invocation.program, this.terminal.environment, given),
-      ],
+      flagsWin: this.invocation.program === 'etcdkit',
+      ownVariables: this.ownVariables,
       loggerName: this.#logsAttempts(flags.debug === true) ? this.loggerName : undefined,
       sharedClients: this.invocation.batch?.clients,
       batchFlags: this.invocation.batch?.input,

@@ -4,14 +4,13 @@
  * settings for `--debug`.
  */
 
-import { emptiedFor, variableOf } from '../../base/command-variables.js';
+import { variableOf } from '../../base/command-variables.js';
 import type { Flag, Flags } from '../../base/flags/declaration.js';
 import { assignFlag } from '../../base/flags/flag-set.js';
-import { maskedValue, maskedVariable } from '../../base/flags/secret-flags.js';
+import { isSameValue, maskedValue, maskedVariable } from '../../base/flags/secret-flags.js';
 import { formatGoMillis } from '../../base/go-format.js';
 import type { Logger } from '../../base/logger.js';
-import { isAmong } from '../../client/endpoint.js';
-import { OWN_GLOBAL_FLAGS } from '../catalog/global-flags.js';
+import { ADDRESS_FLAGS, OWN_GLOBAL_FLAGS, USER_FLAGS } from '../catalog/global-flags.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 const PREFIX = 'ETCDCTL_';
@@ -31,27 +30,42 @@ export interface EnvironmentTarget {
 }
 
 /**
- * Returns the variables that deserve no warning and no error. Under the name `etcdkit` that is
- * ETCDCTL_API=3, which asks for what happens anyway; cron would mail the warning after every run.
- * So are those that a printed command has emptied to make way for its flags.
+ * Returns the variables that `etcdkit` passes over without a word, unlike etcdctl:
+ * - ETCDCTL_API=3, which asks for what happens anyway. Cron would mail the warning after every run.
+ * - One whose flag is typed.
+ * - An empty login, and any empty one if a flag names the cluster. Otherwise a script may have emptied
+ *   ETCDCTL_ENDPOINTS by mistake, and would reach the default endpoint.
  */
-export function harmlessVariables(
-  program: string,
+export function overruledVariables(
   environment: Readonly<Record<string, string | undefined>>,
-  given: ReadonlySet<string>,
+  { flags, values, given }: EnvironmentTarget,
 ): string[] {
-  if (program !== 'etcdkit') return [];
-  const emptied = emptiedFor([...given]).filter((name) => environment[name] === '');
-  return environment.ETCDCTL_API === '3' ? ['ETCDCTL_API', ...emptied] : emptied;
+  const namesCluster = [...ADDRESS_FLAGS, 'context'].some((name) => given.has(name));
+  const mayBeEmpty = (name: string): boolean =>
+    namesCluster || USER_FLAGS.some((each) => each === name);
+  const overruled = Object.keys(flags)
+    .filter((name) => given.has(name) || (environment[variableOf(name)] === '' && mayBeEmpty(name)))
+    .map(variableOf);
+  const { ETCDCTL_API: api, ETCDCTL_USER: login } = environment;
+  if (api === '3') overruled.push('ETCDCTL_API');
+  // The shell's password is that of the shell's user.
+  if (login && given.has('user') && !namesShellUser(values, login))
+    overruled.push(variableOf('password'));
+  return overruled;
 }
 
-/** The login in the variables belongs to the cluster that they name, and must not reach another. */
-export function isOtherCluster(
-  endpoints: string,
-  { ETCDCTL_ENDPOINTS: usual }: Readonly<Record<string, string | undefined>>,
-): boolean {
-  if (!usual) return false;
-  return !endpoints.split(',').some((endpoint) => isAmong(endpoint, usual.split(',')));
+/** A printed command has the name of its user, and takes the password from the shell if that can be. */
+export function takeShellLogin(
+  environment: Readonly<Record<string, string | undefined>>,
+  { flags, values, given }: EnvironmentTarget,
+): void {
+  const login = environment.ETCDCTL_USER;
+  if (login && flags.user && given.has('user') && !values.password && namesShellUser(values, login))
+    assignFlag(values, given, 'user', flags.user, login);
+}
+
+function namesShellUser({ user }: EnvironmentTarget['values'], login: string): boolean {
+  return isSameValue(user, login.split(':')[0]);
 }
 
 function flagOf(variable: string, flags: Flags): string | undefined {

@@ -4,9 +4,9 @@
  * says where each part comes from, and takes it out of the options for any other cluster.
  */
 
-import { variableOf } from '../../base/command-variables.js';
+import { etcdkitLine, variableOf } from '../../base/command-variables.js';
 import { defaultValues } from '../../base/flags/flag-set.js';
-import { shellWord } from '../../base/shell-word.js';
+import { listText } from '../../base/list-text.js';
 import { shownText } from '../../base/shown-key.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import type { InternalClientOptions } from '../../client/client.js';
@@ -99,17 +99,14 @@ const LOGIN_FLAGS = '--user, or --cert and --key';
 const STORED_LOGIN = '--user=USER:PASSWORD';
 
 export function adviceForVariables(variables: readonly string[], context: string): string {
-  // A flag and its variable must not both be set.
-  const conflicting = variables.filter((name) => name !== variableOf('password'));
-  const remedy =
-    conflicting.length === 0
-      ? 'add --user, for whom that password then counts'
-      : `unset ${conflicting.join(' and ')}, and give ${LOGIN_FLAGS}`;
-  return `a context takes no login from ${variables.join(' or ')}; ${remedy}. Or store the login:\n  etcdkit context set ${context} ${STORED_LOGIN}`;
+  const remedy = variables.every((name) => name === variableOf('password'))
+    ? 'add --user, for whom that password then counts'
+    : `give ${LOGIN_FLAGS}`;
+  return `a context takes no login from ${variables.join(' or ')}; ${remedy}. Or store the login:\n  ${storingLine(context)}`;
 }
 
 export function adviceForContext(context: string): string {
-  return `context:${context} gets only the login that it stores. If it needs ${LOGIN_FLAGS}:\n  etcdkit context set ${context} ${STORED_LOGIN}`;
+  return `context:${context} gets only the login that it stores. If it needs ${LOGIN_FLAGS}:\n  ${storingLine(context)}`;
 }
 
 export function adviceForEndpoints(endpoints: readonly string[], cluster: string): string {
@@ -117,8 +114,15 @@ export function adviceForEndpoints(endpoints: readonly string[], cluster: string
 }
 
 export function adviceForSecond(endpoints: readonly string[]): string {
-  const flag = shellWord(`--endpoints=${shown(endpoints)}`);
-  return `${shown(endpoints)} does not get the login of another cluster. If it needs ${LOGIN_FLAGS}, store them, and write context:NAME in place of the address:\n  etcdkit context set NAME ${flag} ${STORED_LOGIN}`;
+  return `${shown(endpoints)} does not get the login of another cluster. If it needs ${LOGIN_FLAGS}, store them, and write context:NAME in place of the address:\n  ${storingLine('NAME', `--endpoints=${shown(endpoints)}`)}`;
+}
+
+export function adviceForShell(endpoints: readonly string[], variables: readonly string[]): string {
+  return `${shown(endpoints)} is not known as a member of the cluster that the shell's variables name, so ${listText(variables)} did not count; give flags in their place`;
+}
+
+function storingLine(context: string, ...flags: string[]): string {
+  return etcdkitLine(['context', 'set', context, ...flags, STORED_LOGIN]);
 }
 
 function shown(endpoints: readonly string[]): string {

@@ -14,7 +14,7 @@ import type { Connector } from '../../client/transport/connection-options.js';
 import type { DecryptionKeys } from '../../tools/decoding/encrypted-value.js';
 import { contextNameIn, namesCluster } from '../../tools/sources/endpoint-text.js';
 import type { CommandLine } from '../args/flag-set.js';
-import { ADDRESS_FLAGS, type GlobalValues } from '../catalog/global-flags.js';
+import { ADDRESS_FLAGS, GLOBAL_FLAGS, type GlobalValues } from '../catalog/global-flags.js';
 import { goLogTime } from '../catalog/go-log.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../exit.js';
 import { UnsupportedFormatError } from '../output/printer.js';
@@ -23,12 +23,19 @@ import { isLogLevel, ToolLogger } from '../terminal/tool-log.js';
 import type { AppliedContext } from './apply-context.js';
 import { authOptions, clientTls } from './client-config.js';
 import type { Context } from './contexts-file.js';
-import { applyEnvironment, debugLines, type EnvironmentTarget } from './environment.js';
+import {
+  applyEnvironment,
+  debugLines,
+  type EnvironmentTarget,
+  overruledVariables,
+  takeShellLogin,
+} from './environment.js';
 import {
   ALL_PARTS,
   adviceForContext,
   adviceForEndpoints,
   adviceForSecond,
+  adviceForShell,
   adviceForVariables,
   boundParts,
   dropVariableLogin,
@@ -41,6 +48,7 @@ import {
 import type { NamedTwice } from './named-twice.js';
 import type { ReadOnlyGuard } from './read-only-guard.js';
 import type { SharedClients } from './shared-clients.js';
+import { type ShellCluster, shellCluster } from './shell-cluster.js';
 
 export interface SessionOptions {
   readonly terminal: Terminal;
@@ -48,6 +56,8 @@ export interface SessionOptions {
   readonly inheritedFlags: Flags;
   readonly values: Readonly<Record<string, unknown>>;
   readonly given: ReadonlySet<string>;
+  /** Whether a flag wins over its variable, as under the name `etcdkit`. etcdctl refuses the two. */
+  readonly flagsWin: boolean;
   /** ETCDCTL_* variables that the command reads itself. */
   readonly ownVariables: readonly string[];
   /** Name of the client in log lines; undefined for a client that logs nothing. */
@@ -83,6 +93,8 @@ interface Origins {
   readonly namedTwice?: NamedTwice | undefined;
   /** The variables whose login does not count. */
   readonly dropped?: readonly string[];
+  /** The variables that do not count, because they are of another cluster than the flags name. */
+  readonly foreign?: readonly string[];
 }
 
 interface Endpoints {
@@ -138,14 +150,24 @@ export class Session {
     const { terminal } = options;
     const values = { ...options.values };
     const target = { flags: options.inheritedFlags, values, given: new Set(options.given) };
-    applyEnvironment(terminal.environment, target, new ToolLogger(terminal), options.ownVariables);
     const typed = options.given;
-    const dropped = namesContext(target) ? dropVariableLogin(target, typed) : [];
+    const shell = options.flagsWin ? shellCluster(values, typed, terminal.environment) : undefined;
+    const foreign = shell && !(await isShellCluster(shell, options)) ? shell.access : [];
+    const unused = [...(shell?.address ?? []), ...foreign];
+    const environment = Object.fromEntries(
+      Object.entries(terminal.environment).filter(([name]) => !unused.includes(name)),
+    );
+    const overruled = options.flagsWin ? overruledVariables(environment, target) : [];
+    if (options.flagsWin) takeShellLogin(environment, target);
+    const known = [...options.ownVariables, ...overruled];
+    applyEnvironment(environment, target, new ToolLogger(terminal), known);
+    const dropped = namesContext(target) && !shell ? dropVariableLogin(target, typed) : [];
     const variables = new Set([...target.given].filter((name) => !typed.has(name)));
     return Session.#configured(options, target, {
       bound: boundParts(typed, variables),
       namedTwice: await namedTwice(options, target, variables),
       dropped,
+      foreign,
     });
   }
 
@@ -156,7 +178,7 @@ export class Session {
   static async #configured(
     options: SessionOptions,
     target: EnvironmentTarget,
-    { bound, namedTwice, dropped = [] }: Origins,
+    { bound, namedTwice, dropped = [], foreign = [] }: Origins,
   ): Promise<Session> {
     const { terminal } = options;
     const { values, given } = target;
@@ -184,6 +206,7 @@ export class Session {
     const advice = new Set<string>();
     if (context !== undefined && dropped.length > 0)
       advice.add(adviceForVariables(dropped, context.name));
+    if (foreign.length > 0) advice.add(adviceForShell(endpoints, foreign));
     // If a variable has replaced the address, the comparison of the two names sees to the login.
     const lender = namedTwice ? undefined : await lenderOf(options, target, context);
     let withheld = NO_PARTS;
@@ -505,6 +528,28 @@ async function namedTwice(
     { names: flags, endpoints: await endpointsOf(typed) },
     { ofVariables, ofFlags },
   );
+}
+
+/** Whether the typed address is of the shell's cluster, as far as that matters. */
+async function isShellCluster(shell: ShellCluster, options: SessionOptions): Promise<boolean> {
+  if (shell.access.length === 0) return true;
+  const { terminal } = options;
+  const target = { ...shell.flags, flags: GLOBAL_FLAGS };
+  applyEnvironment(terminal.environment, target, silentLogger, []);
+  const { flags } = await complete(target, terminal);
+  const own = await discover(flags, terminal);
+  const typed = await discover(options.values as unknown as GlobalValues, terminal);
+  const includes = addressesOf({
+    options: {
+      endpoints: own.endpoints,
+      tls: await clientTls(flags, target.given, own.serverName),
+      dialTimeoutMillis: flags['dial-timeout'],
+      environment: terminal.environment,
+    },
+    login: () => authOptions(flags, terminal, undefined),
+    callOptions: () => deadlineOf(flags),
+  });
+  return contextIn(typed.endpoints) === undefined && includes(typed.endpoints);
 }
 
 /**

@@ -1,6 +1,6 @@
 import { open, stat } from 'node:fs/promises';
+import { etcdkitLine } from '../../base/command-variables.js';
 import { isErrno } from '../../base/platform/errno.js';
-import { shellWord } from '../../base/shell-word.js';
 import { shownText } from '../../base/shown-key.js';
 import { badArguments } from '../exit.js';
 
@@ -16,7 +16,7 @@ const START_BYTES = 64;
 export async function requireReplaceable(path: string): Promise<void> {
   if (await isReplaceable(path)) return;
   throw badArguments(`--bundle would overwrite ${shownText(path)}, which doctor has not written`, {
-    hint: `To write a bundle, name a new file. To examine this one:\n  etcdkit doctor ${shellWord(path.replace(/^-/, './-'))}`,
+    hint: `To write a bundle, name a new file. To examine this one:\n  ${etcdkitLine(['doctor', path.replace(/^-/, './-')])}`,
   });
 }
 

@@ -12,8 +12,8 @@ import {
 } from '../../tools/doctor/own-connection.js';
 import type { SettingsFacts } from '../../tools/doctor/start-facts.js';
 import type { Session } from '../connection/session.js';
+import { targetFlags } from '../connection/target-flags.js';
 import type { Terminal } from '../terminal/terminal.js';
-import { connectionFlags } from '../write/undo-command.js';
 
 /** The flags that take the connection from the manifest of a static pod. */
 const POD_FLAGS = ['kubeadm', 'static-pod'];
@@ -97,9 +97,13 @@ export function connectionOptions(
   // Each command in the advice gets its own `--endpoints`, with the members that answer.
   // Discovery would replace them, and is kept only if certificates are checked against its domain.
   const addresses = ['endpoints', ...(session.flags['insecure-discovery'] ? DISCOVERY_FLAGS : [])];
-  const given = new Set([...flagNames].filter((name) => !addresses.includes(name)));
+  const isAddress = (word: string): boolean =>
+    addresses.some((name) => word.startsWith(`--${name}=`));
+  // The variables may be of another cluster than an address that was given as an argument.
+  const shell = reaching === session ? environment : {};
+  const flags = targetFlags({ flags: session.values, given: flagNames }, shell);
   return {
-    connectionFlags: connectionFlags({ flags: session.values, given }),
+    connectionFlags: flags.filter((word) => !isAddress(word)),
     guesses,
     backups: Array.isArray(backups) ? backups : [],
     access: {

@@ -1,6 +1,5 @@
 import { argumentText } from '../../base/argument-bytes.js';
 import { keyText } from '../../base/bytes.js';
-import { emptiedIn } from '../../base/command-variables.js';
 import { counted } from '../../base/counted.js';
 import { type PlainValue, plainObject } from '../../base/plain-value.js';
 import { shownText } from '../../base/shown-key.js';
@@ -171,7 +170,7 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
   }
 
   #commandOf({ action, canBeTakenBack, timelineFlags }: ListedAction): string | undefined {
-    const { connection, terminal } = this.#options;
+    const { connection } = this.#options;
     if (connection === undefined || !canBeTakenBack) return undefined;
     // An entry for a gap in the history is about one key, but the revisions of the gap have changed
     // other keys too. So the command names the key, which is impossible if that has a NUL byte.
@@ -179,7 +178,7 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
     if (only?.key.includes(0)) return undefined;
     const key = only ? ['--exact', '--', argumentText(only.key)] : [];
     const flags = [...connection, ...timelineFlags, ...key];
-    return takeBackCommand(action.runs, flags, emptiedIn(terminal.environment));
+    return takeBackCommand(action.runs, flags);
   }
 }
 

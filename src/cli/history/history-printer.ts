@@ -1,4 +1,3 @@
-import { emptiedIn } from '../../base/command-variables.js';
 import { counted } from '../../base/counted.js';
 import { type PlainValue, plainObject } from '../../base/plain-value.js';
 import { isLatest } from '../../base/recovery-target.js';
@@ -14,6 +13,7 @@ import { restoreText } from '../../tools/read/restore-text.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
 import { spanText } from '../../tools/sources/gaps.js';
 import type { Restore } from '../../tools/sources/lineage.js';
+import { objectFlags, targetFlags, typedFlags } from '../connection/target-flags.js';
 import { extendDecoding, hidesBookkeeping } from '../decoding/decode-flags.js';
 import { type ChangeTextOptions, changeRecord, changeText } from '../output/change-text.js';
 import { type RecordFormat, recordText } from '../output/key-records.js';
@@ -25,7 +25,6 @@ import type { AnswerPrinter } from '../sources/open-keys.js';
 import { sourceWords } from '../sources/source-words.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { type DeletionReport, deletionReports } from '../write/deletion-report.js';
-import { clusterFlags, connectionFlags } from '../write/undo-command.js';
 import type { HistoryArguments, HistoryInput } from './history-arguments.js';
 
 /** A table is printed this many changes at a time, so that its columns suit them all. */
@@ -156,8 +155,7 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
       showsKey: isMany,
       hidesValues: flags.summary,
       folds: hasTimes && isMany && !flags.all,
-      connection: revertFlags(input, names),
-      variables: emptiedIn(terminal.environment),
+      connection: revertFlags(input, names, terminal),
     });
   }
 
@@ -200,10 +198,15 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
  * history. Undefined if only `--from` names what was read, so that the cluster to change is not
  * known.
  */
-export function revertFlags(input: HistoryInput, names: readonly string[]): string[] | undefined {
-  const hasTarget = connectionFlags(input).length > 0 && !names.some(namesCluster);
+export function revertFlags(
+  input: HistoryInput,
+  names: readonly string[],
+  { environment }: Terminal,
+): string[] | undefined {
+  const hasTarget = typedFlags(input).length > 0 && !names.some(namesCluster);
   const knowsCluster = names.length === 0 || hasTarget;
-  return knowsCluster ? [...sourceWords(input, names), ...clusterFlags(input)] : undefined;
+  if (!knowsCluster) return undefined;
+  return [...sourceWords(input, names), ...targetFlags(input, environment), ...objectFlags(input)];
 }
 
 /** For a range of keys, scripts get a request only if it names a user or ends a lease. */

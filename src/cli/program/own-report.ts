@@ -1,4 +1,4 @@
-import { emptiedIn } from '../../base/command-variables.js';
+import { repeatedVariables } from '../../base/command-variables.js';
 import { type FoundCommand, UnknownCommandError } from '../args/command-tree.js';
 import { ParseError } from '../args/flag-set.js';
 import type { ManifestCommands } from '../catalog/manifest.js';
@@ -38,7 +38,7 @@ export async function reportOwn(
     commands: known.commands,
     width: textWidth(terminal),
     // A line at the prompt of `batch` cannot set variables, and has those of the batch.
-    variables: terminal.keyboard === undefined ? emptiedIn(terminal.environment) : {},
+    variables: terminal.keyboard === undefined ? repeatedVariables(terminal.environment) : {},
   });
   if (thrown instanceof UnknownCommandError || thrown instanceof ParseError) {
     const { wrongLineReport } = await import('./guess/advice.js');

@@ -4,7 +4,7 @@
  * the plans of `revert` print them.
  */
 
-import { etcdkitLine, type ShellVariables } from '../../base/command-variables.js';
+import { etcdkitLine } from '../../base/command-variables.js';
 import { type Colours, coloursFor, NO_COLOURS } from '../../base/platform/colours.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
 import { namespaceOf, type ObjectName } from '../../tools/decoding/object-name.js';
@@ -134,9 +134,8 @@ export function briefFields(change: ChangedFields, object: ObjectName | undefine
 export function takeBackCommand(
   runs: readonly RevisionRun[],
   connection: readonly string[],
-  variables: ShellVariables,
 ): string {
-  return etcdkitLine(['revert', '--rev', runsText(runs), '--merge', ...connection], variables);
+  return etcdkitLine(['revert', '--rev', runsText(runs), '--merge', ...connection]);
 }
 
 function countsText(changes: readonly ActionChange[]): string {

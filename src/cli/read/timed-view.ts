@@ -1,4 +1,4 @@
-import { etcdkitLine, type ShellVariables } from '../../base/command-variables.js';
+import { etcdkitLine } from '../../base/command-variables.js';
 import { recordedRelease } from '../../tools/decoding/content-match.js';
 import { routineOfKey } from '../../tools/decoding/routine-changes.js';
 import type { MarkedChange } from '../../tools/read/change-facts.js';
@@ -33,8 +33,6 @@ interface TimedViewOptions {
   readonly folds: boolean;
   /** The flags with which `revert` reaches the cluster; undefined if that is not known. */
   readonly connection: readonly string[] | undefined;
-  /** The variables that `revert` must empty. */
-  readonly variables: ShellVariables;
 }
 
 /**
@@ -105,13 +103,13 @@ export class TimedView {
 
   /** Returns the lines after the last change. */
   endText(timelineFlags: readonly string[]): string {
-    const { format, layout, connection, variables } = this.#options;
+    const { format, layout, connection } = this.#options;
     if (format !== undefined) return '';
     const counts = [...this.#folded].sort(([, a], [, b]) => b - a);
     const folded = counts.map(([name, count]) => `${name} (${count})`).join(', ');
     const witnesses = [...this.#estimatedBy].join(' and ');
     const command = (...words: string[]) =>
-      etcdkitLine(['revert', ...words, ...(connection ?? []), ...timelineFlags], variables);
+      etcdkitLine(['revert', ...words, ...(connection ?? []), ...timelineFlags]);
     const advice = [
       `to take a change back: ${command('--rev', 'REVISION')}`,
       this.#hasShownNet

@@ -3,9 +3,9 @@
  * `wal verify`): the flag `--wal-dir`, and the lines that report what they have found.
  */
 
+import { etcdkitLine } from '../../base/command-variables.js';
 import { valueFlag } from '../../base/flags/declaration.js';
 import { printable } from '../../base/go-format.js';
-import { shellWord } from '../../base/shell-word.js';
 import type { Shortfall } from '../../base/shortfall.js';
 import { type Finding, noteOf } from '../../tools/replay/examination/finding.js';
 import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
@@ -16,8 +16,8 @@ export const WAL_DIR_FLAG = {
 
 /** Returns the sentence that sends the user to `doctor` for the remedy. */
 export function adviceHint({ dataDirectory, walDirectory }: MemberPlace): string {
-  const wal = walDirectory ? ` --wal-dir ${shellWord(walDirectory)}` : '';
-  return `"etcdkit doctor ${shellWord(dataDirectory)}${wal}" says what to do`;
+  const wal = walDirectory ? ['--wal-dir', walDirectory] : [];
+  return `"${etcdkitLine(['doctor', dataDirectory, ...wal])}" says what to do`;
 }
 
 /**

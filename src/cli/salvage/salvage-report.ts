@@ -1,8 +1,8 @@
 import { type KeyText, keyBytes } from '../../base/bytes.js';
+import { etcdkitLine } from '../../base/command-variables.js';
 import { counted } from '../../base/counted.js';
 import { printable } from '../../base/go-format.js';
 import { listText } from '../../base/list-text.js';
-import { shellWord } from '../../base/shell-word.js';
 import { shownKey } from '../../base/shown-key.js';
 import {
   gradeLines,
@@ -151,8 +151,8 @@ function provedOf({ grades: { confirmed, confirmers } }: SalvageReport): string[
 function peerLines({ peers, losses }: SalvageReport, { from }: SalvageRun): string[] {
   if (peers.length === 0) return [];
   const endpoints = peers.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
-  // As arguments they do not conflict with ETCDCTL_ENDPOINTS, and get no other cluster's login.
-  const doctor = ['etcdkit', 'doctor', from, ...endpoints].map(shellWord).join(' ');
+  // As arguments they get no other cluster's login.
+  const doctor = etcdkitLine(['doctor', from, ...endpoints]);
   const names = listText(peers.map(({ name, id }) => name || id.toString(16)));
   const lines = [
     `This member is in a cluster with ${names}. If other members are healthy, do not use the result: replace this member, and it gets all data from these peers. This prints the commands:`,

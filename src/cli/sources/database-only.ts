@@ -33,14 +33,14 @@ export async function requireLatestDatabase(path: string, words: RestoreWords): 
   const lag = await strandedChanges(path);
   if (lag === undefined) return;
   const { dataDirectory, appliedIndex, lastIndex, fault } = lag;
-  const typed = words.command.slice(words.command.indexOf('etcdkit') + 1);
+  const typed = words.command.slice(1);
   const repeated = typed.map((word) => {
     if (word === path) return dataDirectory;
     return word === `--from=${path}` ? `--from=${dataDirectory}` : word;
   });
   const remedy = fault
-    ? `its WAL cannot add them; this makes a snapshot with all that is left:\n  ${etcdkitLine(['salvage', dataDirectory, '--to=NEW.db'], {})}`
-    : `this restores it with the changes in its WAL:\n  ${etcdkitLine(repeated, {})}`;
+    ? `its WAL cannot add them; this makes a snapshot with all that is left:\n  ${etcdkitLine(['salvage', dataDirectory, '--to=NEW.db'])}`
+    : `this restores it with the changes in its WAL:\n  ${etcdkitLine(repeated)}`;
   const text = `${shownText(path)} lacks later changes: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}`;
   const hint = `${remedy}\nto do without them, restore a copy of the file from another directory`;
   requireNoShortfall([{ kind: 'stale-database', text, hint }], 'nothing was restored');

@@ -5,10 +5,9 @@
 
 import { readdir, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { emptiedIn, etcdkitWords } from '../../base/command-variables.js';
+import { etcdkitLine, repeatedVariables } from '../../base/command-variables.js';
 import { repeatedWords } from '../../base/flags/secret-flags.js';
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
-import { shellWord } from '../../base/shell-word.js';
 import { shownText } from '../../base/shown-key.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
@@ -114,18 +113,16 @@ function isUndecided({ given, beforeDash }: TypedCommand, at: number): boolean {
 }
 
 function ambiguity(
-  { name, argv, positionals, given, terminal }: TypedCommand,
+  { name, argv, positionals, terminal }: TypedCommand,
   at: number,
   role: string,
   withoutKey: readonly string[],
 ): CommandFailure {
   const word = positionals[at] ?? '';
   const others = argv.toSpliced(argv.lastIndexOf(word), 1).filter((each) => each !== '--');
-  const program = etcdkitWords(given, emptiedIn(terminal.environment));
+  const variables = repeatedVariables(terminal.environment);
   const lineWith = (...last: string[]): string =>
-    repeatedWords([...program, name, ...others, ...last], GLOBAL_FLAGS)
-      .map(shellWord)
-      .join(' ');
+    etcdkitLine(repeatedWords([name, ...others, ...last], GLOBAL_FLAGS), variables);
   const readings = [
     `To read that source:\n  ${lineWith(...withoutKey, '--from', word)}`,
     `To read the cluster:\n  ${lineWith('--', word)}`,

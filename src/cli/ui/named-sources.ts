@@ -1,13 +1,11 @@
 import { resolve } from 'node:path';
-import { emptiedIn, etcdkitWords, LOGIN_VARIABLES } from '../../base/command-variables.js';
 import type { SourceKind } from '../../tools/doctor/examination/examine-source.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
 import type { CommandLine } from '../args/flag-set.js';
 import { CONNECTION_FLAGS } from '../catalog/global-flags.js';
-import { isOtherCluster } from '../connection/environment.js';
 import type { Session } from '../connection/session.js';
+import { targetFlags, withEndpoints } from '../connection/target-flags.js';
 import type { Terminal } from '../terminal/terminal.js';
-import { connectionFlags } from '../write/undo-command.js';
 import { fromFile, inCluster, type TakeBackCommands } from './take-back.js';
 
 /* How the command lines on the page name the cluster and the files that `ui` was given. */
@@ -61,28 +59,8 @@ export function takeBackCommands(
   const sources = locations
     .slice(isCluster ? 1 : 0)
     .map((each) => `--from=${each.includes('://') ? each : resolve(each)}`);
-  const endpoints = isCluster && name !== undefined ? name : String(session.values.endpoints);
-  // If `ui` got its endpoints from ETCDCTL_ENDPOINTS, the command lines on the page must
-  // still name them, because they may be pasted into a shell without that variable. They cannot
-  // use `--endpoints`, which is refused in a shell that has the variable. So they begin with `env
-  // ETCDCTL_ENDPOINTS=…`, which works in both shells.
-  const hasVariable = Boolean(environment.ETCDCTL_ENDPOINTS);
-  const named = new Set(
-    isCluster && name !== undefined && !hasVariable ? [...given, 'endpoints'] : given,
-  );
-  const target = {
-    program: [
-      ...(hasVariable ? pointedAt(endpoints, environment) : []),
-      ...etcdkitWords(named, emptiedIn(environment)),
-    ],
-    connection: connectionFlags({ flags: { ...session.values, endpoints }, given: named }),
-    timelineFlags,
-  };
+  const line = { flags: session.values, given };
+  const named = isCluster && name !== undefined ? withEndpoints(line, name) : line;
+  const target = { connection: targetFlags(named, environment), timelineFlags };
   return (isCluster ? inCluster : fromFile)(target, [...sources, ...files]);
-}
-
-function pointedAt(endpoints: string, environment: Terminal['environment']): string[] {
-  const login = LOGIN_VARIABLES.filter((name) => environment[name]);
-  const emptied = isOtherCluster(endpoints, environment) ? login : [];
-  return ['env', `ETCDCTL_ENDPOINTS=${endpoints}`, ...emptied.map((name) => `${name}=`)];
 }

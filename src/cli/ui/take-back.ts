@@ -1,6 +1,6 @@
 import { argumentText } from '../../base/argument-bytes.js';
 import { type KeyText, keyBytes } from '../../base/bytes.js';
-import { shellWord } from '../../base/shell-word.js';
+import { etcdkitLine } from '../../base/command-variables.js';
 import { type Action, JOINED_BY_TIME_NOTE, runsText } from '../../tools/write/actions/action.js';
 import { OBSTACLES, type Obstacle } from '../../tools/write/actions/taken-back.js';
 import { revertWords } from '../../tools/write/undo.js';
@@ -36,15 +36,13 @@ export interface TakeBackCommands {
 
 /** How a command reaches the cluster. */
 interface Target {
-  /** The words before the subcommand: `etcdkit`, and the variables that it needs before it. */
-  readonly program: readonly string[];
   readonly connection: readonly string[];
   /** Returns the flag that names the shown timeline, if that is known by now. */
   readonly timelineFlags?: () => readonly string[];
 }
 
 function takeBack(key: KeyText, text: string, words: readonly string[]): TakeBack {
-  return key.includes('\0') ? UNTYPABLE : { text, command: words.map(shellWord).join(' ') };
+  return key.includes('\0') ? UNTYPABLE : { text, command: etcdkitLine(words) };
 }
 
 function operand(key: KeyText): string[] {
@@ -58,7 +56,6 @@ function operand(key: KeyText): string[] {
  *   flags that name the files for decrypting backups and values
  */
 export function inCluster(target: Target, sources: readonly string[]): TakeBackCommands {
-  const { program } = target;
   const connection = (): string[] => [
     ...target.connection,
     ...sources,
@@ -72,10 +69,10 @@ export function inCluster(target: Target, sources: readonly string[]): TakeBackC
         connection: connection(),
       });
       if (gap !== undefined) words[1] = `--rev=${gap.from}..${gap.to}`;
-      return takeBack(key, 'To revert it:', [...program, ...words]);
+      return takeBack(key, 'To revert it:', words);
     },
     ofAction({ runs, isJoinedByTime }) {
-      const words = [...program, 'revert', `--rev=${runsText(runs)}`, '--merge', ...connection()];
+      const words = ['revert', `--rev=${runsText(runs)}`, '--merge', ...connection()];
       const doubt = isJoinedByTime ? `Note: ${JOINED_BY_TIME_NOTE}. ` : '';
       return takeBack('', `${doubt}It keeps later changes, shows its plan and asks first:`, words);
     },
@@ -84,12 +81,7 @@ export function inCluster(target: Target, sources: readonly string[]): TakeBackC
       const prefixFlag = prefix === '' || meansPrefix(prefix, false) ? [] : ['--prefix'];
       const keys = [...selection, ...prefixFlag, ...(prefix ? operand(prefix) : [])];
       const flags = [`--start-rev=${from}`, `--end-rev=${to}`, ...connection()];
-      return takeBack(prefix, 'It shows its plan and asks first:', [
-        ...program,
-        'revert',
-        ...flags,
-        ...keys,
-      ]);
+      return takeBack(prefix, 'It shows its plan and asks first:', ['revert', ...flags, ...keys]);
     },
   };
 }
@@ -100,7 +92,7 @@ export function inCluster(target: Target, sources: readonly string[]): TakeBackC
  * @param source the flags that name a file or backups
  */
 export function fromFile(target: Target, source: readonly string[]): TakeBackCommands {
-  const { program, connection, timelineFlags } = target;
+  const { connection, timelineFlags } = target;
   // `undelete` can choose a timeline only in a single store.
   const isOneSource = source.filter((flag) => flag.startsWith('--from=')).length === 1;
   return {
@@ -113,7 +105,7 @@ export function fromFile(target: Target, source: readonly string[]): TakeBackCom
       if (isOneSource) flags.push(...(timelineFlags?.() ?? []));
       if (action === 'changed') flags.push('--overwrite');
       const text = 'To write the value from before this change into the running cluster:';
-      return takeBack(key, text, [...program, 'undelete', ...flags, ...operand(key)]);
+      return takeBack(key, text, ['undelete', ...flags, ...operand(key)]);
     },
     ofAction: (action) => inCluster(target, source).ofAction(action),
     ofSpan: () => undefined,

@@ -1,5 +1,5 @@
+import { etcdkitLine } from '../../base/command-variables.js';
 import { counted } from '../../base/counted.js';
-import { shellWord } from '../../base/shell-word.js';
 import type { ReplayCounts } from '../../tools/write/wal-replay/log-replay.js';
 
 /**
@@ -34,8 +34,8 @@ export function summaryText(
     const kinds = [...leftOut].map(([kind, count]) => `${count} ${kind}`);
     lines.push(`not sent: ${kinds.join(', ')}`);
   }
-  const compared = [path, endpoint.split(',')[0] ?? ''].map(shellWord).join(' ');
-  lines.push(`To compare the keys: etcdkit diff --summary ${compared}`);
+  const compared = [path, endpoint.split(',')[0] ?? ''];
+  lines.push(`To compare the keys: ${etcdkitLine(['diff', '--summary', ...compared])}`);
   return `${lines.join('\n')}\n`;
 }
 

@@ -1,9 +1,4 @@
-import {
-  etcdkitLine,
-  type ShellVariables,
-  variablesIn,
-  withoutLogin,
-} from '../../base/command-variables.js';
+import { etcdkitLine } from '../../base/command-variables.js';
 import type { Flags } from '../../base/flags/declaration.js';
 import { type PlainObject, plainObject } from '../../base/plain-value.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
@@ -13,10 +8,9 @@ import type { NamespaceDeletion } from '../../tools/decoding/namespace-life.js';
 import type { HistorySummary } from '../../tools/read/history-question.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import { givenFlags, type ParsedArguments } from '../args/flag-set.js';
-import { isOtherCluster } from '../connection/environment.js';
+import { targetFlags, withEndpoints } from '../connection/target-flags.js';
 import { PROVIDER_CONFIG_FLAG } from '../decoding/decode-flags.js';
 import { sourceWords as wordsOfSources } from '../sources/source-words.js';
-import { connectionFlags } from './undo-command.js';
 
 /*
  * When `history` has seen the deletion of a Kubernetes namespace, it ends with a sentence that says
@@ -38,7 +32,6 @@ export interface DeletionReport {
 interface DeletionContext {
   /** The flags with which another command reaches the same source and the same cluster. */
   readonly sourceWords: readonly string[];
-  readonly variables: ShellVariables;
   /** Whether the source was read up to its last revision. */
   readonly isLatest: boolean;
   readonly timelineFlags: readonly string[];
@@ -64,20 +57,16 @@ export async function deletionReports(
   const isTarget =
     source !== undefined && !other && !hasCluster && (await isEndpoint(nodeFs, source));
   const sourceWords = [
-    ...(isTarget ? [`--endpoints=${source}`] : []),
     ...wordsOfSources(input, isTarget ? [] : sources),
     ...givenFlags(input, SOURCE_FLAG_NAMES),
-    ...connectionFlags(input),
+    ...targetFlags(isTarget ? withEndpoints(input, source) : input, environment),
   ];
   // These commands can choose a timeline only in a single store.
   const isStore = source !== undefined && !other && !(await isEndpoint(nodeFs, source));
   const isOnlyTimeline = isLatest && timelineFlags.includes('--timeline=1');
   const timeline = isStore && !isOnlyTimeline ? timelineFlags : [];
-  const isForeign = isTarget && isOtherCluster(source, environment);
-  const all = variablesIn(environment);
-  const variables = isForeign ? withoutLogin(all) : all;
   return deletedNamespaces.map((each) =>
-    deletionReport(...each, { sourceWords, variables, isLatest, timelineFlags: timeline }),
+    deletionReport(...each, { sourceWords, isLatest, timelineFlags: timeline }),
   );
 }
 
@@ -138,7 +127,7 @@ function advice({ gone, createdAgain }: NamespaceDeletion, command: string | und
 function commandFor(
   name: string,
   { before, isExact, createdAgain }: NamespaceDeletion,
-  { sourceWords, variables, isLatest, timelineFlags }: DeletionContext,
+  { sourceWords, isLatest, timelineFlags }: DeletionContext,
 ): string | undefined {
   if (before === undefined) return undefined;
   const revision = ['--rev', String(before), ...timelineFlags];
@@ -149,5 +138,5 @@ function commandFor(
     createdAgain === undefined
       ? ['undelete', '--namespace', name, ...(isLatest && isExact ? [] : revision)]
       : ['manifests', '--namespace', name, ...revision, '--to', 'manifests'];
-  return etcdkitLine([...words, ...sourceWords], variables);
+  return etcdkitLine([...words, ...sourceWords]);
 }

@@ -55,12 +55,12 @@ export async function tellLeftOut(
   write: SelectedChanges,
   target: WriteTarget,
 ): Promise<LeftOut | undefined> {
-  const { terminal, connection, sourceFlags, variables } = target;
+  const { terminal, connection, sourceFlags } = target;
   const found = await search(write, target);
   if (found === undefined) return undefined;
   const style = { ...lineStyle(terminal, terminal.errorIsTerminal), colours: NO_COLOURS };
   for (const { action, leftOut, runs, obstacle } of found.partial.slice(-LISTED.actions)) {
-    const command = takeBackCommand(runs, [...sourceFlags, ...connection], variables);
+    const command = takeBackCommand(runs, [...sourceFlags, ...connection]);
     const doubt = action.isJoinedByTime ? `${JOINED_BY_TIME_NOTE}\n` : '';
     terminal.error(
       `Warning: "${shownText(titleOf(action))}" seems to include changes that are not selected:\n` +

@@ -1,13 +1,13 @@
-import { emptiedIn } from '../../base/command-variables.js';
 import type { Flags } from '../../base/flags/declaration.js';
 import { repeatedValue } from '../../base/flags/secret-flags.js';
 import type { DoubtfulChangesError, Reading } from '../../tools/write/recovery/earlier-runs.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import type { CommandLine } from '../args/flag-set.js';
 import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
+import { targetFlags, typedFlags } from '../connection/target-flags.js';
 import { badArguments, type CommandFailure } from '../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
-import { commandLine, connectionFlags } from './undo-command.js';
+import { commandLine } from './undo-command.js';
 
 interface ChangedLine {
   readonly positionals: readonly string[];
@@ -28,7 +28,7 @@ export function lineOfReading(
   { environment }: Terminal,
 ): string {
   const all: Flags = { ...GLOBAL_FLAGS, ...declared };
-  const connection = connectionFlags(input);
+  const connection = input.given.has('to') ? typedFlags(input) : targetFlags(input, environment);
   const isRepeated = (name: string): boolean =>
     !without.includes(name) && !connection.some((word) => word.startsWith(`--${name}=`));
   const own = [...input.given].filter(isRepeated).flatMap((name) =>
@@ -40,7 +40,7 @@ export function lineOfReading(
     }),
   );
   const flags = [...added, ...own, ...connection];
-  return commandLine(command, flags, positionals, emptiedIn(environment));
+  return commandLine(command, flags, positionals);
 }
 
 /** Returns the refusal of changes that are in doubt, with a command line for each reading. */

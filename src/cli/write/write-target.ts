@@ -1,4 +1,3 @@
-import { emptiedIn, type ShellVariables } from '../../base/command-variables.js';
 import { boolFlag } from '../../base/flags/declaration.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
@@ -13,10 +12,10 @@ import type { CommandLine } from '../args/flag-set.js';
 import { CONFIRM_FLAGS, TO_FLAG } from '../args/grammar.js';
 import { requireAtMostOne } from '../args/time-flags.js';
 import type { Session } from '../connection/session.js';
+import { objectFlags, targetFlags, typedFlags } from '../connection/target-flags.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
 import { sourceWords } from '../sources/source-words.js';
 import type { Terminal } from '../terminal/terminal.js';
-import { clusterFlags } from './undo-command.js';
 import { undoTimeline } from './undo-timeline.js';
 
 /*
@@ -62,8 +61,6 @@ export interface WriteTarget
   readonly callOptions: () => CallOptions;
   /** The flags with which another command reaches the cluster, and decodes its values. */
   readonly connection: readonly string[];
-  /** The variables that such a command must empty. */
-  readonly variables: ShellVariables;
   /** The flags, such as `--from`, with which another command reads the same history. */
   readonly sourceFlags: readonly string[];
   readonly decoding: DecodeOptions;
@@ -104,7 +101,11 @@ export async function writeTarget(
     ('kubeconfig' in flags && (flags.kubeconfig || session.context?.kubeconfig)) || 'none',
   );
   // With these flags a printed command, such as the undo, reaches the same cluster.
-  const connection = [...clusterFlags(input), ...(place ? [`--to=${place}`] : [])];
+  // A second address gets a typed login only as long as no flag names a first one.
+  const address = place
+    ? [...typedFlags(input), `--to=${place}`]
+    : targetFlags(input, terminal.environment);
+  const connection = [...address, ...objectFlags(input)];
   return {
     client,
     cluster: new ClusterSource({
@@ -116,7 +117,6 @@ export async function writeTarget(
     }),
     callOptions,
     connection,
-    variables: emptiedIn(terminal.environment),
     undoTimeline: () => undoTimeline(session, client, terminal),
     showsUndo: flags['write-out'] === 'json' || terminal.errorIsTerminal,
     sourceFlags: sourceWords(input),

@@ -1,4 +1,4 @@
-import { emptiedIn, etcdkitWords } from '../../base/command-variables.js';
+import { etcdkitLine } from '../../base/command-variables.js';
 import type { LogLevel } from '../../base/logger.js';
 import { isLatest, type RestoreWords } from '../../base/recovery-target.js';
 import { shellWord } from '../../base/shell-word.js';
@@ -30,7 +30,6 @@ import {
 import { RestoreCommand } from '../../cli/bases/restore-command.js';
 import { PROGRAMS, type ProgramName, type Section } from '../../cli/catalog/programs.js';
 import type { Context } from '../../cli/connection/contexts-file.js';
-import { harmlessVariables } from '../../cli/connection/environment.js';
 import { callFailure, Session } from '../../cli/connection/session.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
 import { isJson } from '../../cli/reading.js';
@@ -87,8 +86,7 @@ export default class BackupRestore extends RestoreCommand {
     this.checkFlags(flags);
     checkRestoreFlags(input);
     await requireDirectoryName(this.parsedArguments, terminal);
-    const program = etcdkitWords(input.given, emptiedIn(terminal.environment));
-    const words = restoreWords([...program, 'backup', 'restore'], this.argv, flags);
+    const words = restoreWords(['etcdkit', 'backup', 'restore'], this.argv, flags);
     if (dataTargetOf(input) === 'cluster') return this.#intoCluster(input, named, words);
     // A restore into files accepts any format of `-w`, and prints plain text for all but JSON.
     const options = sourceOptions({
@@ -196,16 +194,16 @@ export default class BackupRestore extends RestoreCommand {
       inheritedFlags: PROGRAMS[this.invocation.program].globalFlags,
       values,
       given,
-      ownVariables: harmlessVariables(this.invocation.program, this.terminal.environment, given),
+      flagsWin: true,
+      ownVariables: [],
       loggerName: values.debug ? 'etcd-client' : undefined,
     });
     try {
       await runUndelete(undeletion, { session, terminal, format, flags, writes: true });
     } catch (error) {
       if (error instanceof DoubtfulChangesError) {
-        const line = words.command.map(shellWord).join(' ');
         throw doubtFailure(error, ({ first }, more) =>
-          [line, `--rev=${first - 1}`, ...more].join(' '),
+          etcdkitLine([...words.command.slice(1), `--rev=${first - 1}`, ...more]),
         );
       }
       throw error instanceof RpcError

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import { etcdkitLine } from '../../base/command-variables.js';
 import { errorMessage } from '../../base/errors.js';
-import { shellWord } from '../../base/shell-word.js';
 import type { Backend } from '../../storage/backend/backend.js';
 import {
   decodeImportRecord,
@@ -94,9 +94,9 @@ export function reportMismatch(
   metrics?.databaseMismatch.set(mismatch === undefined ? 0 : 1);
   if (mismatch === undefined) return;
   const { data, member, wal } = directories;
-  const walFlag = wal === join(member, 'wal') ? '' : ` --wal-dir ${shellWord(wal)}`;
+  const walFlag = wal === join(member, 'wal') ? [] : ['--wal-dir', wal];
   logger.error('the database does not match the WAL', {
     reason: mismatch.reason,
-    remedy: `Stop this member, and run "etcdkit doctor ${shellWord(data)}${walFlag}"`,
+    remedy: `Stop this member, and run "${etcdkitLine(['doctor', data, ...walFlag])}"`,
   });
 }

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import { etcdkitLine } from '../../base/command-variables.js';
 import { errorMessage } from '../../base/errors.js';
-import { shellWord } from '../../base/shell-word.js';
 import { BOOTSTRAP_TERM } from '../../raft/bootstrap.js';
 import { NONE } from '../../raft/types.js';
 import type { WalIdentity } from '../../storage/wal/record-types.js';
@@ -172,9 +172,9 @@ async function replaceLog(
 /** Tells how to save the data of a member that nobody can repair. */
 export function salvageAdvice({ directories }: OpenMemberOptions): string {
   const { data, wal, member } = directories;
-  const log = wal.startsWith(`${member}/`) ? '' : ` --wal-dir ${shellWord(wal)}`;
-  const target = shellWord(`${data.replace(/\/+$/, '')}.salvaged`);
-  return `run "etcdkit salvage ${shellWord(data)}${log} --to ${target}" and start the server on the new directory`;
+  const log = wal.startsWith(`${member}/`) ? [] : ['--wal-dir', wal];
+  const target = `${data.replace(/\/+$/, '')}.salvaged`;
+  return `run "${etcdkitLine(['salvage', data, ...log, '--to', target])}" and start the server on the new directory`;
 }
 
 /**

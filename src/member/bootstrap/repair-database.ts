@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { CleanupStack } from '../../base/cleanup-stack.js';
+import { etcdkitLine } from '../../base/command-variables.js';
 import { errorMessage } from '../../base/errors.js';
 import { LogTooShortError } from '../../raft/errors.js';
 import { EMPTY_CONF_STATE, EntryType, NONE, type Snapshot } from '../../raft/types.js';
@@ -175,7 +176,7 @@ async function unrepairable(options: OpenMemberOptions, cause: unknown): Promise
   }
   const more = (await listDamage(fs, directories.snap)).filter((fault) => !first.includes(fault));
   return new DataDirectoryError(
-    `${[first, ...more].join('; ')}. ${advice}; "etcdkit db verify ${directories.data}" shows what is still readable`,
+    `${[first, ...more].join('; ')}. ${advice}; "${etcdkitLine(['db', 'verify', directories.data])}" shows what is still readable`,
     { cause },
   );
 }

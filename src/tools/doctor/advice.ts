@@ -6,7 +6,7 @@
  */
 
 import { basename, join, resolve } from 'node:path';
-import { etcdkitLine, variableOf, withoutLogin } from '../../base/command-variables.js';
+import { etcdkitLine } from '../../base/command-variables.js';
 import { shellWord } from '../../base/shell-word.js';
 import type { DirectoryPlace } from '../replay/examination/directory-place.js';
 import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from './facts.js';
@@ -49,17 +49,16 @@ export function commandAt(
 
 /** Returns the command that examines an endpoint as root, who is asked for the password. */
 export function rootDoctorAt(facts: Facts, endpoint: string): string {
-  // Beside a context or a variable, an argument is a second cluster, which would not get this login.
-  const isSecond = hasFlag(facts, 'context') || facts.variables?.[variableOf('endpoints')];
-  return connected(facts, ['doctor', isSecond ? `--endpoints=${endpoint}` : endpoint], true);
+  // Beside a context or a variable, an argument would be a second cluster, without this login.
+  return connected(facts, ['doctor', `--endpoints=${endpoint}`], true);
 }
 
 function connected(facts: Facts, words: readonly string[], asRoot: boolean): string {
-  const { connectionFlags, variables = {} } = facts;
+  const { connectionFlags, withoutLogin, isLoginForeign } = facts;
   const flags = asRoot
     ? [...connectionFlags.filter((flag) => !flag.startsWith('--user=')), '--user=root']
     : connectionFlags;
-  return etcdkitLine([...words, ...flags], asRoot ? withoutLogin(variables) : variables);
+  return etcdkitLine([...words, ...flags], asRoot || isLoginForeign ? withoutLogin : {});
 }
 
 /** Whether the commands get one of these connection flags. */
@@ -80,7 +79,7 @@ export function withRootNote({ rootRole }: Facts, text: string, command = ''): s
 
 /** Returns an etcdkit command line that reads or writes only files. */
 export function fileCommand(words: readonly string[]): string {
-  return commandLine(['etcdkit', ...words]);
+  return etcdkitLine(words);
 }
 
 /** Joins words into a command line, and quotes those that a shell would interpret. */

@@ -427,8 +427,10 @@ export interface Facts {
   readonly atMillis: number;
   /** Flags for commands that connect to the cluster, such as `--cacert=ca.crt`. */
   readonly connectionFlags: readonly string[];
-  /** The ETCDCTL_* variables of the shell in which those commands will run, without values. */
-  readonly variables?: ShellVariables | undefined;
+  /** The variables with which such a command does not use the login of the user's shell. */
+  readonly withoutLogin?: ShellVariables | undefined;
+  /** Whether that login is of another cluster than the examined one. */
+  readonly isLoginForeign?: boolean | undefined;
   /** Undefined if the user has the root role, needs none, or gets no advice that asks for it. */
   readonly rootRole?: 'lacking' | 'unknown' | undefined;
   readonly servers: readonly ServerFacts[];

@@ -1,9 +1,9 @@
 import { basename } from 'node:path';
 import type { KeyText } from '../../base/bytes.js';
 import type { CleanupStack } from '../../base/cleanup-stack.js';
+import { etcdkitLine } from '../../base/command-variables.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { isOneKey, isWithin, type RangeBounds } from '../../base/range-bounds.js';
-import { shellWord } from '../../base/shell-word.js';
 import { loggedRequestOf, operationOf } from '../../member/replay/outcomes/logged-request.js';
 import { forEachWrite, keysOf } from '../../protocol/proto/requests/writes.js';
 import { lastSoundIndex, termAt } from '../../storage/offline/log-coverage.js';
@@ -161,7 +161,7 @@ export async function applyCutEntries(
     ? 'Writes that the database lacks are reapplied for single keys that were not written since'
     : 'They are left out, because the log does not show what was written since';
   for (const path of paths) {
-    const text = `committed entries from ${from} on were truncated from the log at startup. ${fate}; "etcdkit wal grep ${shellWord(path)}" shows them`;
+    const text = `committed entries from ${from} on were truncated from the log at startup. ${fate}; "${etcdkitLine(['wal', 'grep', path])}" shows them`;
     losses.addChanges('entries', text, 0);
   }
   if (!isKnown) return;

@@ -60,7 +60,7 @@ export async function requireOnTimeline(
     'failed',
     `revision ${last} of timeline ${wanted} is not in the cluster's known history: the cluster is on timeline ${own.number}, which shares ${common} with it`,
     {
-      hint: `a change that a restore has dropped needs no revert; "etcdkit undelete --from BACKUPS --timeline=${wanted}" restores keys from that timeline`,
+      hint: `a change that a restore has dropped needs no revert; "undelete" with --from BACKUPS --timeline=${wanted} restores keys from that timeline`,
     },
   );
 }

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
-import type { ShellVariables } from '../../base/command-variables.js';
 import { prefixRange } from '../../base/key-range.js';
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
@@ -107,8 +106,6 @@ export interface ApplyOptions extends OperationOptions, WritePolicy {
   readonly settleMillis?: number | undefined;
   /** The connection flags that the printed undo command needs. */
   readonly connection?: readonly string[] | undefined;
-  /** The variables of the shell in which the undo command will run. Default: none. */
-  readonly variables?: ShellVariables | undefined;
   /**
    * Returns the flag that ties the undo command to the cluster's timeline, and never rejects. That
    * reads a backup store, so it is called after the write, and only if the undo will be shown.
@@ -280,10 +277,10 @@ export class Writer {
   }
 
   async #reportUndo({ isShown }: { readonly isShown: boolean }): Promise<void> {
-    const { connection = [], variables, undoTimeline } = this.#options;
+    const { connection = [], undoTimeline } = this.#options;
     if (this.#undo.command() === undefined) return;
     const timeline = isShown && undoTimeline ? await undoTimeline() : [];
-    const command = this.#undo.command([...connection, ...timeline], variables);
+    const command = this.#undo.command([...connection, ...timeline]);
     this.report.undo = [this.report.undo, command].filter(Boolean).join(' && ');
   }
 

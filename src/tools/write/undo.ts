@@ -1,6 +1,6 @@
 import { argumentText } from '../../base/argument-bytes.js';
 import { startsWith } from '../../base/bytes.js';
-import { etcdkitLine, type ShellVariables } from '../../base/command-variables.js';
+import { etcdkitLine } from '../../base/command-variables.js';
 
 /*
  * Builds the `etcdkit revert --rev=...` command that is printed after a write, with which the user
@@ -94,12 +94,12 @@ export class Undo {
    * Returns the command, or undefined if nothing was written. The last writes are taken back first,
    * so that the undo of a rename restores the old key before it deletes the new one.
    */
-  command(flags: readonly string[] = [], variables: ShellVariables = {}): string | undefined {
+  command(flags: readonly string[] = []): string | undefined {
     const connection = this.takesLeased ? [...flags, '--take-leased'] : flags;
     const lines = this.#scopes
       .filter(({ revisions }) => revisions.size > 0)
       .map((scope) => revertWords([...scope.revisions], { ...scope, connection }))
-      .map((words) => etcdkitLine(words, variables));
+      .map((words) => etcdkitLine(words));
     return lines.reverse().join(' && ') || undefined;
   }
 

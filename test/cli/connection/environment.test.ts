@@ -6,7 +6,7 @@ import { silentLogger } from '../../../src/base/logger.js';
 import {
   applyEnvironment,
   debugLines,
-  harmlessVariables,
+  overruledVariables,
 } from '../../../src/cli/connection/environment.js';
 
 const FLAGS = {
@@ -81,14 +81,14 @@ describe('ETCDCTL_ variables', () => {
   });
 });
 
-it('an empty variable makes way for its flag, only under the name etcdkit', () => {
-  const harmless = (program: string, value: string, ...given: string[]) =>
-    harmlessVariables(program, { ETCDCTL_ENDPOINTS: value }, new Set(given));
-  expect(harmless('etcdkit', '', 'endpoints')).toEqual(['ETCDCTL_ENDPOINTS']);
-  expect(harmless('etcdctl', '', 'endpoints')).toEqual([]);
-  expect(harmless('etcdkit', 'host:2379', 'endpoints')).toEqual([]);
+it('etcdkit passes over the variable of a typed flag, and an empty one if a flag names the cluster', () => {
+  const overruled = (value: string, ...given: string[]) =>
+    overruledVariables({ ETCDCTL_ENDPOINTS: value }, apply({}, given).target);
+  expect(overruled('host:2379', 'endpoints')).toEqual(['ETCDCTL_ENDPOINTS']);
+  expect(overruled('host:2379', 'context')).toEqual([]);
+  expect(overruled('', 'context')).toEqual(['ETCDCTL_ENDPOINTS']);
   // The command would go to the default endpoint, so the warning stays.
-  expect(harmless('etcdkit', '')).toEqual([]);
+  expect(overruled('')).toEqual([]);
 });
 
 describe('--debug', () => {

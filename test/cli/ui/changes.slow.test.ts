@@ -40,7 +40,7 @@ function liveHeapBytes(): number {
 
 it('keeps the descriptions of changes without their values', async () => {
   const options = { keys: keys as KeySource, prefix: '', separator: '/', decoding: {} };
-  const takeBack = inCluster({ program: ['etcdkit'], connection: [] }, []);
+  const takeBack = inCluster({ connection: [] }, []);
   const changes = new Changes(new ShownSource(options), takeBack);
   const { next, changes: newest } = await changes.list({}, signal);
   expect(newest[0]?.fields).toMatchObject([{ path: 'image', after: 'registry.invalid/app-300' }]);
@@ -56,7 +56,7 @@ it('lets go of the changes that a running cluster has compacted', async () => {
   let revisions = { current: REVISIONS, compacted: 0 };
   const running = { ...keys, revisions: async () => revisions } as KeySource;
   const source = new ShownSource({ keys: running, prefix: '', separator: '/', decoding: {} });
-  const changes = new Changes(source, inCluster({ program: ['etcdkit'], connection: [] }, []));
+  const changes = new Changes(source, inCluster({ connection: [] }, []));
   await changes.list({}, signal);
   const [old, kept] = await source.index
     .read('', { from: REVISIONS - 1, to: REVISIONS }, signal)

@@ -26,7 +26,7 @@ export async function openPage(
     kind: keys.kind === 'cluster' ? 'cluster' : 'backup',
     notices: [],
     progress: new ReadProgress(),
-    takeBack: inCluster({ program: ['etcdkit'], connection: [] }, []),
+    takeBack: inCluster({ connection: [] }, []),
     examiner: new Examiner(() => Promise.reject(new Error('health is not a part of the history')), {
       history: 0,
     }),

@@ -28,16 +28,14 @@ describe('the catalogue of verdicts', () => {
   });
 });
 
-it('no command of any fixture conflicts with a variable, or needs root without saying so', async () => {
-  const variables = { ETCDCTL_ENDPOINTS: true, ETCDCTL_USER: true };
+it('no command of any fixture needs root without saying so', async () => {
   const steps = [];
   for (const fixture of Object.values(FIXTURES)) {
-    const facts: Facts = { ...(await fixture()), variables, rootRole: 'lacking' };
+    const facts: Facts = { ...(await fixture()), rootRole: 'lacking' };
     steps.push(...diagnose(facts).flatMap(({ next }) => next));
   }
   const named = steps.filter(({ command }) => command?.includes('--endpoints'));
   expect(named.length).toBeGreaterThan(20);
-  expect(named.filter(({ command }) => !command?.includes('ETCDCTL_ENDPOINTS= '))).toEqual([]);
   const writing = named.filter(
     ({ command = '' }) =>
       !/etcdkit (doctor|history|diff|alarm list|endpoint health|lease list) /.test(command),

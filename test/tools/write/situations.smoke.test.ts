@@ -335,7 +335,7 @@ it.each([
     const source = [`--from=${await saved(site, join(await tempDir(), 'file'))}`];
     await site.compact();
     const key = `/registry/${path}`;
-    const advice = fromFile({ program: ['etcdkit'], connection: [] }, source);
+    const advice = fromFile({ connection: [] }, source);
     const { command } = advice.ofChange({ key, revision, action: 'created' });
     const { exitCode, stderr } = await site.run(
       String(command).replace('revert', 'revert --yes --settle=0'),

@@ -65,6 +65,7 @@ async function ask(
     inheritedFlags: PROGRAMS[program].globalFlags,
     values,
     given,
+    flagsWin: program === 'etcdkit',
     ownVariables: [],
     loggerName: 'client',
   });

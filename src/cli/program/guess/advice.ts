@@ -4,7 +4,7 @@
  * this file decides whether to show them, and words the advice. A suggested line is never run.
  */
 
-import type { ShellVariables } from '../../../base/command-variables.js';
+import { etcdkitLine, type ShellVariables } from '../../../base/command-variables.js';
 import { errorMessage } from '../../../base/errors.js';
 import { withoutPrivateKeys } from '../../../base/private-keys.js';
 import { shellWord } from '../../../base/shell-word.js';
@@ -25,7 +25,7 @@ interface FailedLine {
   readonly found: FoundCommand | undefined;
   readonly commands: ManifestCommands;
   readonly width: number;
-  /** The variables that a suggested line must empty. */
+  /** The variables that a suggested line sets for itself. */
   readonly variables: ShellVariables;
 }
 
@@ -136,7 +136,7 @@ function helpAdvice(error: UnknownCommandError | ParseError, { found }: FailedLi
   const listed = error instanceof UnknownCommandError || !found?.node.id ? 'commands' : 'flags';
   const page =
     listed === 'commands' && words.length === 0 ? ['help', '--all'] : [...words, '--help'];
-  return `To see the ${listed}:\n  ${['etcdkit', ...page].join(' ')}\n`;
+  return `To see the ${listed}:\n  ${etcdkitLine(page)}\n`;
 }
 
 /**

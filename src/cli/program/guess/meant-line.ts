@@ -120,7 +120,7 @@ export function maxArguments({ usage }: ManifestCommand): number {
   return positional.match(/<[^>]*>|\[[^\]]*\]|\b(PATH|KEY|pageid|itemid)\b/g)?.length ?? 0;
 }
 
-/** Returns `etcdkit`, after the variables that a line with these flags must empty. */
+/** Returns `etcdkit`, after the variables that a line with these flags sets for itself. */
 export function programWords(flags: readonly MeantFlag[], variables: ShellVariables): string[] {
   const names = flags.map(({ name }) => name);
   return etcdkitWords(names, variables);

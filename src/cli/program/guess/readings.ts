@@ -30,8 +30,8 @@ export function linesOfReadings(
   const declared = { ...PROGRAMS.etcdkit.globalFlags, ...declaredFlags(command.flags) };
   const typed = readTypedLine(argv, declared, []);
   const { flags } = typed;
-  const lineWith = (meant: MeantFlag[]): string =>
-    lineText(command.id.replaceAll(':', ' '), { ...typed, flags: meant }, variables);
+  const lineWith = (meant: MeantFlag[], own = variables): string =>
+    lineText(command.id.replaceAll(':', ' '), { ...typed, flags: meant }, own);
   if (error instanceof AmbiguousValueError) {
     const rewritten = error.readings.map((rewrite) =>
       flags.map((flag) =>
@@ -42,10 +42,10 @@ export function linesOfReadings(
   }
   const heading = (endpoints: readonly string[]): string =>
     `For ${shownText(withoutUrlSecrets(endpoints.join()))}:\n`;
-  const unset = error.variables.names.map((name) => `-u ${name}`).join(' ');
+  const emptied = Object.fromEntries(error.variables.names.map((name) => [name, '']));
   const others = flags.filter(({ name }) => !error.flags.names.includes(name));
   return (
-    `${heading(error.flags.endpoints)}  env ${unset} ${lineWith(flags)}\n` +
+    `${heading(error.flags.endpoints)}  ${lineWith(flags, { ...variables, ...emptied })}\n` +
     `${heading(error.variables.endpoints)}  ${lineWith(others)}\n`
   );
 }

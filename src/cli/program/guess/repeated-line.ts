@@ -1,4 +1,4 @@
-import { emptiedIn, type ShellVariables } from '../../../base/command-variables.js';
+import { repeatedVariables, type ShellVariables } from '../../../base/command-variables.js';
 import type { Flags } from '../../../base/flags/declaration.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
@@ -19,7 +19,7 @@ export function repeatedLine(
   { environment }: Terminal,
 ): string {
   const typed = readTypedLine(argv, declared, []);
-  return lineText(command, typed, emptiedIn(environment), [flag]);
+  return lineText(command, typed, repeatedVariables(environment), [flag]);
 }
 
 /** Writes out a line that was read, without its secrets. `added` are words after its flags. */

@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { etcdkitLine } from '../../../base/command-variables.js';
 import { isFile } from '../../../base/platform/files/path-kinds.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { recipientOf } from '../../encryption/encryption-keys.js';
@@ -41,10 +42,10 @@ async function backupStart(restore: FinishedRestore): Promise<string[]> {
   const encryption = await encryptionFlags(restore);
   if (pod === undefined || !backup.isChosen || encryption === undefined) return [text];
   const included = encryption.length === 0 ? [] : ['--include-control-plane'];
-  const words = [`--to=${location}`, ...included, ...encryption].map(shellWord).join(' ');
+  const words = [`--to=${location}`, ...included, ...encryption];
   return [
     step(`${text} Until its service or schedule is set up, this makes one:`, [
-      `etcdkit backup run ${staticPodFlag(pod.member)} ${words}`,
+      etcdkitLine(['backup', 'run', staticPodFlag(pod.member), ...words]),
     ]),
   ];
 }

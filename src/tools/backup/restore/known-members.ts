@@ -100,14 +100,14 @@ function repeatedWith(
   { command }: RestoreWords,
   backup: RecoveredSnapshot | undefined,
 ): string {
-  const typed = command.slice(command.indexOf('etcdkit') + 1);
+  const typed = command.slice(1);
   const kept = typed.filter((word, at) => !/^--name(=|$)/.test(word) && typed[at - 1] !== '--name');
   // The latest state moves on while a backup follower runs, but all members need the same one.
   const isFixed = kept.some((word) => /^--(rev|time|until|timeline)(=|$)/.test(word));
   const state = isFixed || backup === undefined ? [] : (sameStateFlags(backup)?.split(' ') ?? []);
   const end = kept.includes('--') ? kept.indexOf('--') : kept.length;
   const added = [...state.filter((word) => !kept.includes(word)), flag];
-  return etcdkitLine(kept.toSpliced(end, 0, ...added), {});
+  return etcdkitLine(kept.toSpliced(end, 0, ...added));
 }
 
 /** Returns the flags that choose the same state of a store again; undefined for a named backup. */

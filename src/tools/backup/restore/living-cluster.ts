@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { etcdkitLine } from '../../../base/command-variables.js';
 import { listText } from '../../../base/list-text.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import type { FileTree } from '../../../base/platform/files/file-tree.js';
@@ -96,13 +97,11 @@ function refusal(
   const own = members.find(
     ({ name, peerUrls }) => name === member.name || peerUrls.some((url) => urls.includes(url)),
   );
-  const removal = own ? [`etcdkit ${staticPodFlag(member)} member remove ${formatId(own.id)}`] : [];
+  const line = (...words: string[]) => etcdkitLine([staticPodFlag(member), 'member', ...words]);
+  const removal = own ? [line('remove', formatId(own.id))] : [];
   const [peer = ''] = running.toSorted();
   const rejoin = member.unit
-    ? [
-        ...removal,
-        `etcdkit ${staticPodFlag(member)} member add ${member.name} --peer-urls=${member.peerUrls}`,
-      ]
+    ? [...removal, line('add', member.name, `--peer-urls=${member.peerUrls}`)]
     : [
         ...removal,
         'kubeadm token create --print-join-command --certificate-key "$(kubeadm init phase upload-certs --upload-certs | tail -n 1)"',

@@ -197,7 +197,7 @@ function reportNoManifest(request: NodeRequest, included: PodMember | undefined)
   const message = `neither this machine nor the backup has a manifest of kubeadm's etcd in ${staticPods}`;
   if (explicit.name === undefined || explicit.directory === undefined) {
     const hint = included
-      ? `the backup has one for ${staticPodFlag(included)}`
+      ? `the backup has one for ${shellWord(staticPodFlag(included))}`
       : 'if you have moved it, name it with --static-pod FILE; only root may read it\nk3s, RKE2, Talos and OpenShift restore a snapshot file themselves, which --to-snapshot FILE writes';
     throw new ToolError('failed', message, { hint });
   }
@@ -215,7 +215,7 @@ async function requireDataOf(
   const isFilesOnly = destination === undefined;
   if (isRestored || (isFilesOnly && (await hasMember(nodeFs, started.directory)))) return;
   const message = `${started.manifest} would start etcd in ${started.directory}, without the restored member`;
-  const hint = `${staticPodFlag(started)} --with-files, without another target, restores both; --files-to DIR writes the files elsewhere`;
+  const hint = `${shellWord(staticPodFlag(started))} --with-files, without another target, restores both; --files-to DIR writes the files elsewhere`;
   throw new ToolError('invalid-argument', shownText(message), { hint });
 }
 
@@ -233,5 +233,5 @@ async function memberStartedBy({ tree }: FilesOfNode): Promise<PodMember | undef
 /** Returns the flag that names the static pods of a member. */
 export function staticPodFlag({ manifest }: PodMember): string {
   const path = basename(manifest) === 'etcd.yaml' ? dirname(manifest) : manifest;
-  return path === KUBEADM_MANIFESTS ? '--kubeadm' : `--static-pod=${shellWord(path)}`;
+  return path === KUBEADM_MANIFESTS ? '--kubeadm' : `--static-pod=${path}`;
 }

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { etcdkitLine } from '../../../base/command-variables.js';
 import { isoText } from '../../../base/period.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
@@ -74,8 +75,8 @@ export function podSteps(
     step('On each control-plane node, restart the kubelet, and check the cluster:', [
       ...serviceCommands(pod, restore),
       'systemctl restart kubelet',
-      `etcdkit wait ${staticPodFlag(member)} --healthy --timeout 10m`,
-      `etcdkit doctor ${staticPodFlag(member)}`,
+      etcdkitLine(['wait', staticPodFlag(member), '--healthy', '--timeout', '10m']),
+      etcdkitLine(['doctor', staticPodFlag(member)]),
     ]),
     'Restart the kubelets of the workers, and then operators and other controllers.',
   ];
@@ -144,7 +145,7 @@ function commandsForOthers({ member, destination }: PodPlan, restore: FinishedRe
     );
   return others.sort().map((name) => {
     const files = rebuildsNodes && !unstored.includes(name) ? ['--with-files'] : [];
-    const flags = [staticPodFlag(member), ...files, ...shared.map(shellWord)].join(' ');
+    const flags = [staticPodFlag(member), ...files, ...shared].map(shellWord).join(' ');
     return `${sameStateCommand(restore)} ${flags} --bump-revision=${bumpRevision} --mark-compacted --name=${shellWord(name)}`;
   });
 }
@@ -169,5 +170,5 @@ function sameStateCommand({ backup, location, isChosenByTime, keyFlags }: Finish
   if (isChosenByTime && untilMillis !== undefined)
     state = [location, `--timeline=${timeline}`, `--time=${isoText(untilMillis)}`];
   const consent = backup.usersShortfalls.length > 0 ? ['--allow-incomplete'] : [];
-  return `etcdkit backup restore ${[...state, ...consent, ...keyFlags].map(shellWord).join(' ')}`;
+  return etcdkitLine(['backup', 'restore', ...state, ...consent, ...keyFlags]);
 }

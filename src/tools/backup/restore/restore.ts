@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
+import { etcdkitLine } from '../../../base/command-variables.js';
 import { isErrno } from '../../../base/platform/errno.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import type { RestoreWords } from '../../../base/recovery-target.js';
-import { shellWord } from '../../../base/shell-word.js';
 import { requireNoShortfall, type Shortfall } from '../../../base/shortfall.js';
 import type { DecryptionKeys } from '../../encryption/encryption-keys.js';
 import { type AlarmName, alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
@@ -244,7 +244,7 @@ async function warnOfLaterChanges(
   onNotice(
     lastIndex === undefined
       ? `Warning: ${lagText(lag, { path, name, readsWal: false })}`
-      : `Warning: the restored database lacks later changes: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. To get those too, run "etcdkit salvage ${shellWord(directory)} --to NEW_DATA_DIR" instead.`,
+      : `Warning: the restored database lacks later changes: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. To get those too, run "${etcdkitLine(['salvage', directory, '--to', 'NEW_DATA_DIR'])}" instead.`,
   );
 }
 

@@ -1,6 +1,6 @@
 import { mapInParallel, sha256Of } from '../../../base/chunks.js';
+import { etcdkitLine } from '../../../base/command-variables.js';
 import { counted } from '../../../base/counted.js';
-import { shellWord } from '../../../base/shell-word.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { manifestFile } from '../../stores/file-names.js';
 import { splitBackupName } from '../../stores/locations.js';
@@ -120,7 +120,7 @@ export async function prune(
       'backup has lost its file',
       'backups have lost their files',
     );
-    const command = `etcdkit backup prune ${shellWord(location)} ${missing.join(' ')}`;
+    const command = etcdkitLine(['backup', 'prune', location, ...missing]);
     onWarning(`${lost}. To remove what is left, with any incremental backups:\n  ${command}`);
   };
   const store = await openStoreForWriting(location);

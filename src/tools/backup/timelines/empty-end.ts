@@ -1,3 +1,4 @@
+import { etcdkitLine } from '../../../base/command-variables.js';
 import { counted } from '../../../base/counted.js';
 import { isoText } from '../../../base/period.js';
 import type { RestoreWords } from '../../../base/recovery-target.js';
@@ -88,7 +89,7 @@ export function emptyEndAdvice(
   words: RestoreWords | undefined,
 ): string {
   const line = (some: readonly string[]): string => some.map(shellWord).join(' ');
-  const verify = line(['etcdkit', 'backup', 'verify', location, ...(words?.keyFlags ?? [])]);
+  const verify = etcdkitLine(['backup', 'verify', location, ...(words?.keyFlags ?? [])]);
   const lines = choices.map(({ state, flag }) =>
     words ? `to restore ${state}:\n  ${line(words.command)} ${flag}` : `${flag} reads ${state}`,
   );

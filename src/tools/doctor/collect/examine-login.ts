@@ -1,6 +1,5 @@
 /** Finds out whether the user's login serves for the commands that the doctor advises. */
 
-import { hasLogin, withoutLogin } from '../../../base/command-variables.js';
 import type { Client } from '../../../client/client.js';
 import { errorText } from '../../../client/errors.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
@@ -18,16 +17,16 @@ export async function examineLogin(
   facts: Facts,
   client: Client | undefined,
   access: ClusterAccess,
-): Promise<Pick<Facts, 'variables' | 'rootRole'>> {
-  const { variables = {} } = facts;
-  const isForeign = hasLogin(variables) && (await isLoginForeign(facts, access));
+): Promise<Pick<Facts, 'isLoginForeign' | 'rootRole'>> {
+  const hasLogin = Object.keys(facts.withoutLogin ?? {}).length > 0;
+  const isForeign = hasLogin && (await isLoginForeign(facts, access));
   const commands = diagnose(facts).flatMap(({ next }) =>
     next.flatMap(({ command }) => command ?? []),
   );
   const isNeeded = [...commands, ...notesOf(facts)].some(needsRoot);
   const rootRole = isNeeded ? await rootRoleAt(client, access) : undefined;
   return {
-    variables: isForeign ? withoutLogin(variables) : variables,
+    isLoginForeign: isForeign,
     ...(rootRole && { rootRole }),
   };
 }

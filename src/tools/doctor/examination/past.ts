@@ -25,14 +25,10 @@ export async function readShownLogs(inputs: LogInputs): Promise<ShownLogs> {
 export interface Past {
   readonly logs?: ShownLogs | undefined;
   readonly prometheus: PrometheusSource | undefined;
-  readonly variables?: Facts['variables'];
 }
 
 /** Adds the past to the facts of an examination or, without those, to empty ones. */
-export function withPast(
-  { logs, prometheus, variables }: Past,
-  present: Facts = { ...noFacts(), variables },
-): Promise<Facts> {
+export function withPast({ logs, prometheus }: Past, present: Facts = noFacts()): Promise<Facts> {
   return withHistory(logs === undefined ? present : withLogs(logs, present), prometheus);
 }
 

@@ -105,7 +105,7 @@ function refusedJoin({ kind }: Failure, log: LogFacts): Meaning | undefined {
   return {
     id: 'peer-url-differs',
     problem: `it advertises ${own.join()}, but the cluster expects a member at ${added.peerUrls.join()}`,
-    remedy: `If that is meant to be this member, correct its --initial-advertise-peer-urls and --initial-cluster, or change the URL in the cluster with \`etcdkit member update ${added.id}\``,
+    remedy: `If that is meant to be this member, correct its --initial-advertise-peer-urls and --initial-cluster, or change the cluster's URL of the member ${added.id} with \`etcdkit member update\``,
   };
 }
 

@@ -1,5 +1,5 @@
+import { etcdkitLine } from '../../../base/command-variables.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
-import { shellWord } from '../../../base/shell-word.js';
 import type { Shortfall } from '../../../base/shortfall.js';
 import { readImportRecord } from '../../../member/database-choice/own-database.js';
 import { isLmdbFile } from '../../../storage/offline/database.js';
@@ -20,8 +20,8 @@ export async function recordedMismatch(
   const file = await databasePath(fs, dataDirectory, walDirectory);
   const record = (await isLmdbFile(fs, file)) ? await readImportRecord(fs, file) : undefined;
   if (record?.mismatch === undefined) return [];
-  const wal = walDirectory === undefined ? '' : ` --wal-dir ${shellWord(walDirectory)}`;
+  const wal = walDirectory === undefined ? [] : ['--wal-dir', walDirectory];
   const text = `the database of ${name} does not match its WAL: ${record.mismatch.reason}`;
-  const hint = `this repairs what it can, and names the doubtful keys:\n  etcdkit salvage ${shellWord(name)}${wal} --to NEW_DATA_DIR`;
+  const hint = `this repairs what it can, and names the doubtful keys:\n  ${etcdkitLine(['salvage', name, ...wal, '--to', 'NEW_DATA_DIR'])}`;
   return [{ kind: 'damaged-file', text, hint }];
 }

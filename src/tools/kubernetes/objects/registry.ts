@@ -160,7 +160,7 @@ export class Registry {
       'failed',
       `${shownObject(object)} was changed during its deletion, and ${value}`,
       {
-        hint: `"etcdkit undelete --rev ${earlier.revision}" takes the state before those changes`,
+        hint: `"undelete" with --rev ${earlier.revision} takes the state before those changes`,
       },
     );
   }

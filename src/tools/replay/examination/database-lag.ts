@@ -1,8 +1,8 @@
 import { dirname, join, resolve } from 'node:path';
+import { etcdkitLine } from '../../../base/command-variables.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { modifiedMillisOf } from '../../../base/platform/files/places.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
-import { shellWord } from '../../../base/shell-word.js';
 import {
   type LoggedRequest,
   loggedRequestOf,
@@ -203,8 +203,8 @@ export function lagText(lag: Lag, { path, name, walDirectory, readsWal }: LagWor
     readsWal && fault?.kind === 'missing' ? ` If the member runs with --wal-dir, ${how}.` : '';
   const why = fault && faultText(fault, shown);
   if (lastIndex === undefined) return `${why}, so the last changes may be missing.${advice}`;
-  const wal = walDirectory ? ` --wal-dir ${shellWord(walDirectory)}` : '';
-  const salvage = `"etcdkit salvage ${shellWord(shown)}${wal} --to NEW.db" makes a snapshot with`;
+  const wal = walDirectory ? ['--wal-dir', walDirectory] : [];
+  const salvage = `"${etcdkitLine(['salvage', shown, ...wal, '--to', 'NEW.db'])}" makes a snapshot with`;
   const remedy = why ? `${why}; ${salvage} all that is left` : `${salvage} all of them`;
   return `the database lacks later changes, so keys may be stale or missing here: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. ${remedy}.${advice}`;
 }

@@ -1,8 +1,8 @@
 import { dirname } from 'node:path';
 import { keyBytes } from '../../../base/bytes.js';
+import { etcdkitLine } from '../../../base/command-variables.js';
 import { counted } from '../../../base/counted.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
-import { shellWord } from '../../../base/shell-word.js';
 import type { Shortfall } from '../../../base/shortfall.js';
 import { shownKey } from '../../../base/shown-key.js';
 import { ownDatabaseConflict } from '../../../member/database-choice/own-database.js';
@@ -140,6 +140,11 @@ export async function uncommittedWarning(
   );
   if (count === 0) return undefined;
   const { dataDirectory, directory } = reader.files;
-  const command = `etcdkit dump-logs ${shellWord(dataDirectory ?? directory)} --last ${reader.outline.lastIndex - committed}`;
+  const command = etcdkitLine([
+    'dump-logs',
+    dataDirectory ?? directory,
+    '--last',
+    `${reader.outline.lastIndex - committed}`,
+  ]);
   return `${counted(count, 'request')} at the end of the WAL${example} may be uncommitted, and ${count === 1 ? 'is' : 'are'} left out. See "${command}".`;
 }

@@ -1,4 +1,5 @@
 import { join, resolve } from 'node:path';
+import { etcdkitLine } from '../../../base/command-variables.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { isKnownDirectory } from '../../../base/platform/files/whole-file.js';
 import { shellWord } from '../../../base/shell-word.js';
@@ -53,7 +54,7 @@ export async function memberState(
   // The member's own database is then the newer one, and the copy may mix two states.
   if (await lag.hasGoneOn?.()) return stored;
   const hint = await storedHint(fs, path, lag, options.name);
-  const salvage = `etcdkit salvage ${shellWord(options.name ?? lag.dataDirectory)}`;
+  const salvage = etcdkitLine(['salvage', options.name ?? lag.dataDirectory]);
   if (latest === undefined) {
     const text = lagText(lag, { path, name: options.name, readsWal: false });
     const elsewhere = `if the WAL is elsewhere, "${salvage} --wal-dir WAL_DIR --to NEW.db" makes a snapshot of both\n`;
