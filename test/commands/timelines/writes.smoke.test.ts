@@ -145,7 +145,9 @@ describe('undelete from a store', () => {
     expect(await site.keys()).toEqual({});
     expect(stderr).toContain('--from STORE/NAME');
     const [older] = jsonLines((await site.succeed(`backup list ${site.store} -w=json`)).stdout);
-    await site.succeed(`undelete /k --from=${site.store}/${older.name} --context=prod`);
+    const line = `undelete /k --from=${site.store}/${older.name} --context=prod`;
+    expect((await site.run(line)).stderr).toMatch(/a later value.*--rev=6/s);
+    await site.succeed(`${line} --rev=6`);
     expect(await site.keys()).toEqual({ '/k': '6' });
   });
 

@@ -251,7 +251,7 @@ it('a cluster with users asks for a login', () => {
   const failure = { layer: 'call', problem: 'etcdserver: user name is empty', hint: undefined };
   const facts = cluster([silentServer(1, { failure, memberId: undefined })], { members: [] });
   expect(ids(facts)).toEqual(['refused']);
-  expect(commands(facts)).toEqual(['etcdkit doctor 10.0.0.1:2379 --user=root']);
+  expect(commands(facts)).toEqual(['etcdkit doctor --endpoints=10.0.0.1:2379 --user=root']);
 });
 
 it('a client on another machine is named by its address', () => {
