@@ -20,7 +20,7 @@ spec:
         - { key: node-role.kubernetes.io/control-plane, effect: NoSchedule }
       containers:
         - name: follow
-          image: registry.example.com/etcdkit:0.3.0
+          image: registry.example.com/etcdkit:0.4.0-dev
           command:
             - etcdkit
             - backup

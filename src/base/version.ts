@@ -8,7 +8,7 @@ export const ETCD_VERSION = '3.7.1';
 export const API_VERSION = '3.7';
 
 /** The version of this package. `npm version` copies it from package.json. */
-export const PACKAGE_VERSION = '0.3.0';
+export const PACKAGE_VERSION = '0.4.0-dev';
 
 /** The build fills this in. Code that runs straight from the sources has none. */
 declare const COMMIT_OF_SOURCES: string | undefined;
