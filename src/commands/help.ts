@@ -8,6 +8,7 @@ import { allCommandsPage, ownHelpPage } from '../cli/catalog/own-help.js';
 import { programTree } from '../cli/catalog/program-tree.js';
 import type { ProgramName } from '../cli/catalog/programs.js';
 import { textWidth } from '../cli/catalog/wrap.js';
+import { NO_SURROUNDINGS } from '../cli/connection/target-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { wrongLineReport } from '../cli/program/guess/advice.js';
 
@@ -53,7 +54,7 @@ export default class Help extends BaseCommand<typeof FLAGS> {
       if (!(error instanceof UnknownCommandError)) throw error;
       if (program === 'etcdkit') {
         const argv = [...positionals, '--help'];
-        const failed = { argv, found: undefined, commands, width, variables: {} };
+        const failed = { argv, found: undefined, commands, width, surroundings: NO_SURROUNDINGS };
         this.terminal.error(await wrongLineReport(error, failed));
         throw new CommandFailure(ExitCode.BadArguments);
       }

@@ -37,7 +37,7 @@ async function printed(argv: readonly string[], environment: Environment): Promi
 }
 
 function commandsIn(text: string): string[] {
-  return text.match(/(ETCDCTL_\w+=\S* )*etcdkit [a-z]+ [^"\n]*/g) ?? [];
+  return text.match(/(ETCDCTL_\w+= )*etcdkit (--\S+ )*[a-z]+ [^"\n]*/g) ?? [];
 }
 
 /** Pastes a line, and returns the keys of staging. */
@@ -156,6 +156,21 @@ describe.skipIf(!hasRealEtcd)('in a shell of another cluster', () => {
     expect(await paste(`${command} --yes`)).toEqual(['/app/a=old']);
   });
 
+  it('the correction of a line in a batch means the cluster of the batch', async () => {
+    const argv = ['batch', '--keep-going', `--endpoints=${staging.endpoint}`];
+    const options = { environment: shell.variables, stdin: 'del /app/ --prefx\n' };
+    const { stderr } = await runLine('etcdkit', argv, options);
+    expect(await paste(commandsIn(`${stderr}`)[0])).toEqual([]);
+  });
+
+  it('a reading with --to takes its keys from staging', async () => {
+    const third = await server();
+    await production.client.put('/app/a', 'of production');
+    const argv = ['mv', '/app/', '/copy', `--to=${third.endpoint}`];
+    const [line] = commandsIn(await printed(argv, { ETCDCTL_ENDPOINTS: staging.endpoint }));
+    expect([await paste(line), await third.contents('/')]).toEqual([[], ['/copy/a=old']]);
+  });
+
   it('the undo of a context is refused, with a line that works', async () => {
     const context = ['--context=staging', `--contexts-file=${shell.directory}/contexts`];
     await printed(
@@ -208,12 +223,11 @@ it('a line names the default endpoint, and the files and the user of the variabl
 });
 
 it.each([
-  ['a key that looks like a source', 'ls backup.db'],
-  ['a duration', 'backup prune backups --keep-within 1m'],
-])('each reading of %s repeats the variable', async (_, line) => {
+  ['a key that looks like a source', 'ls backup.db', 'etcdkit --endpoints=ADDRESS ls'],
+  ['a duration, which needs no cluster', 'backup prune b --keep-within 1m', 'etcdkit backup'],
+])('each reading of %s has what the command needs of the variable', async (_, line, start) => {
   const { endpoint } = await server();
   const commands = commandsIn(await printed(line.split(' '), { ETCDCTL_ENDPOINTS: endpoint }));
-  expect(commands.map((each) => each.split(' ')[0])).toEqual(
-    Array(2).fill(`ETCDCTL_ENDPOINTS=${endpoint}`),
-  );
+  const isRight = (each: string) => each.startsWith(start.replace('ADDRESS', endpoint));
+  expect(commands.map(isRight), `${commands}`).toEqual([true, true]);
 });

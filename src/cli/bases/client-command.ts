@@ -43,6 +43,8 @@ export abstract class ClientCommand<
   // ones, oclif walks up the base classes, but stops at the first class that declares none. This
   // class therefore has to declare at least one.
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl'];
+  /** Tells the correction of a mistyped line that this command takes `--endpoints`. */
+  static connects = true;
 
   /**
    * ETCDCTL_* variables that the command reads itself, in addition to the variables that set its

@@ -29,6 +29,7 @@ export interface ManifestCommand {
   readonly examples?: readonly string[];
   readonly hidden?: boolean;
   readonly hasShortcut?: boolean;
+  readonly connects?: boolean;
   readonly knownAs?: readonly string[];
   readonly formats?: readonly string[];
   readonly section: Section;

@@ -66,7 +66,7 @@ export async function runCommandLine(
       await runFound(found, invocationOf(dispatcher, terminal, batch), dispatcher);
     return ExitCode.Success;
   } catch (error) {
-    return await report(error, { known: dispatcher, argv, found, terminal });
+    return await report(error, { known: dispatcher, argv, found, terminal, batch });
   }
 }
 
@@ -153,6 +153,7 @@ interface FailedCommand {
   /** Undefined if the command line names no command. */
   readonly found: FoundCommand | undefined;
   readonly terminal: Terminal;
+  readonly batch?: BatchContext | undefined;
 }
 
 /**
@@ -164,7 +165,7 @@ async function report(error: unknown, failed: FailedCommand): Promise<number> {
   const { program } = known;
   if (program === 'etcdkit') {
     const { reportOwn } = await import('./own-report.js');
-    return reportOwn(error, failed.argv, found, known, terminal);
+    return reportOwn(error, failed.argv, found, known, terminal, failed.batch?.input);
   }
   if (error instanceof UnknownCommandError) {
     terminal.error(`Error: ${error.message}\nRun '${program} --help' for usage.\n`);

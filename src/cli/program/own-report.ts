@@ -1,9 +1,10 @@
-import { repeatedVariables } from '../../base/command-variables.js';
 import { type FoundCommand, UnknownCommandError } from '../args/command-tree.js';
+import type { CommandLine } from '../args/flag-set.js';
 import { ParseError } from '../args/flag-set.js';
 import type { ManifestCommands } from '../catalog/manifest.js';
 import { firstScreen } from '../catalog/overview.js';
 import { textWidth } from '../catalog/wrap.js';
+import { NO_SURROUNDINGS, surroundingsOf } from '../connection/target-flags.js';
 import { CommandFailure, ExitCode, HelpRequested, toolFailure } from '../exit.js';
 import { reportFailure } from '../terminal/failure-report.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -14,6 +15,7 @@ import { wantsDebug } from './debug-flag.js';
  * prints the help page if that was asked for, and otherwise the error and the line that was
  * probably meant. Under the names of etcd's programs, `main.ts` prints the errors and help pages in
  * their original form instead.
+ * @param batch the command line of `batch`, if that has run the line
  * @returns the exit code
  */
 export async function reportOwn(
@@ -22,6 +24,7 @@ export async function reportOwn(
   found: FoundCommand | undefined,
   known: { readonly commands: ManifestCommands },
   terminal: Terminal,
+  batch: CommandLine | undefined,
 ): Promise<number> {
   if (thrown instanceof HelpRequested && argv.length === 0 && terminal.outIsTerminal) {
     terminal.out(firstScreen(textWidth(terminal)));
@@ -37,8 +40,8 @@ export async function reportOwn(
     found,
     commands: known.commands,
     width: textWidth(terminal),
-    // A line at the prompt of `batch` cannot set variables, and has those of the batch.
-    variables: terminal.keyboard === undefined ? repeatedVariables(terminal.environment) : {},
+    // A line at the prompt of `batch` is typed again there.
+    surroundings: terminal.keyboard ? NO_SURROUNDINGS : surroundingsOf(terminal.environment, batch),
   });
   if (thrown instanceof UnknownCommandError || thrown instanceof ParseError) {
     const { wrongLineReport } = await import('./guess/advice.js');

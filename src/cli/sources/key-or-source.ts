@@ -5,9 +5,9 @@
 
 import { readdir, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { etcdkitLine, repeatedVariables } from '../../base/command-variables.js';
 import { repeatedWords } from '../../base/flags/secret-flags.js';
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
+import { shellWord } from '../../base/shell-word.js';
 import { shownText } from '../../base/shown-key.js';
 import { withoutUrlSecrets } from '../../base/url-secrets.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
@@ -16,6 +16,7 @@ import type { ParsedArguments } from '../args/flag-set.js';
 import { type ChosenKeys, chosenKeys } from '../args/grammar.js';
 import { meansPrefix } from '../args/key-or-prefix.js';
 import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
+import { programText, surroundingsOf } from '../connection/target-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
 
@@ -113,16 +114,16 @@ function isUndecided({ given, beforeDash }: TypedCommand, at: number): boolean {
 }
 
 function ambiguity(
-  { name, argv, positionals, terminal }: TypedCommand,
+  { name, argv, positionals, given, terminal }: TypedCommand,
   at: number,
   role: string,
   withoutKey: readonly string[],
 ): CommandFailure {
   const word = positionals[at] ?? '';
   const others = argv.toSpliced(argv.lastIndexOf(word), 1).filter((each) => each !== '--');
-  const variables = repeatedVariables(terminal.environment);
+  const program = programText([...given], surroundingsOf(terminal.environment));
   const lineWith = (...last: string[]): string =>
-    etcdkitLine(repeatedWords([name, ...others, ...last], GLOBAL_FLAGS), variables);
+    [program, ...repeatedWords([name, ...others, ...last], GLOBAL_FLAGS).map(shellWord)].join(' ');
   const readings = [
     `To read that source:\n  ${lineWith(...withoutKey, '--from', word)}`,
     `To read the cluster:\n  ${lineWith('--', word)}`,

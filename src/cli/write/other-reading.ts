@@ -28,7 +28,9 @@ export function lineOfReading(
   { environment }: Terminal,
 ): string {
   const all: Flags = { ...GLOBAL_FLAGS, ...declared };
-  const connection = input.given.has('to') ? typedFlags(input) : targetFlags(input, environment);
+  // A second address gets a typed login only as long as no flag names a first one.
+  const needsNoFirst = input.given.has('to') && (command === 'revert' || input.given.has('from'));
+  const connection = needsNoFirst ? typedFlags(input) : targetFlags(input, environment);
   const isRepeated = (name: string): boolean =>
     !without.includes(name) && !connection.some((word) => word.startsWith(`--${name}=`));
   const own = [...input.given].filter(isRepeated).flatMap((name) =>

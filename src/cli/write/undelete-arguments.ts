@@ -8,6 +8,7 @@ import { PREFIX_SWITCH } from '../args/grammar.js';
 import { meansPrefix } from '../args/key-or-prefix.js';
 import { keyRange } from '../args/key-range.js';
 import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../args/time-flags.js';
+import { atTarget } from '../connection/target-flags.js';
 import { badArguments, type CommandFailure } from '../exit.js';
 import { withNamedObject } from '../kubernetes/named-object.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-flags.js';
@@ -132,6 +133,7 @@ export function undeleteRange({ flags }: UndeleteInput, asked: UndeleteArguments
 const SETTLED_BY: Readonly<Record<string, readonly string[]>> = {
   '--keep-existing': ['keep-existing', 'overwrite'],
   '--skip-lost-leases': ['skip-lost-leases', 'with-leases', 'without-leases'],
+  '--without-leases': ['skip-lost-leases', 'with-leases', 'without-leases'],
   '--allow-incomplete': ['allow-incomplete'],
 };
 
@@ -143,15 +145,19 @@ export function undeleteDoubt(
   terminal: Terminal,
 ): CommandFailure {
   const { positionals, given } = input;
-  return doubtFailure(error, ({ first }, more, { takesDeletions, isOwnHistory }) => {
+  return doubtFailure(error, ({ first }, more, { takesDeletions, isOwnHistory, isRest }) => {
     const start = takesDeletions ? `--start-rev=${first}` : `--rev=${first - 1}`;
     // Where it can, the line finds the deletion by itself: `first` is only one of its revisions.
     const starts = isOwnHistory && namesDeletion(asked) ? [] : [start];
-    const unsettled = more.filter((flag) => !SETTLED_BY[flag]?.some((name) => given.has(name)));
-    const ofSources = isOwnHistory ? ['from', 'wal-dir', 'with-leases'] : [];
-    const without = ['since', 'time', 'until', ...ofSources];
+    const without = ['since', 'time', 'until'];
+    if (isOwnHistory) without.push('from', 'wal-dir', 'with-leases');
+    if (isRest) without.push('overwrite');
+    const isKept = (name: string): boolean => given.has(name) && !without.includes(name);
+    const unsettled = more.filter((flag) => !SETTLED_BY[flag]?.some(isKept));
     const line = { positionals, added: [...starts, ...unsettled], without };
-    return lineOfReading('undelete', UNDELETE_FLAGS, input, line, terminal);
+    // Without `--from`, the history would be that of the first cluster, and not of the one in `--to`.
+    const typed = isOwnHistory && given.has('to') ? atTarget(input) : input;
+    return lineOfReading('undelete', UNDELETE_FLAGS, typed, line, terminal);
   });
 }
 

@@ -54,11 +54,11 @@ export function rootDoctorAt(facts: Facts, endpoint: string): string {
 }
 
 function connected(facts: Facts, words: readonly string[], asRoot: boolean): string {
-  const { connectionFlags, withoutLogin, isLoginForeign } = facts;
+  const { connectionFlags, loginVariables, isLoginForeign } = facts;
   const flags = asRoot
     ? [...connectionFlags.filter((flag) => !flag.startsWith('--user=')), '--user=root']
     : connectionFlags;
-  return etcdkitLine([...words, ...flags], asRoot || isLoginForeign ? withoutLogin : {});
+  return etcdkitLine([...words, ...flags], asRoot || isLoginForeign ? loginVariables : []);
 }
 
 /** Whether the commands get one of these connection flags. */

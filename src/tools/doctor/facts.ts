@@ -4,7 +4,6 @@
  * recording. `doctor --bundle` writes the facts as JSON, under the field names that they have here.
  */
 
-import type { ShellVariables } from '../../base/command-variables.js';
 import type { ChainFacts } from '../../protocol/tls/certificate-chain.js';
 import type { CertificateFault } from '../../protocol/tls/x509/verify-certificate.js';
 import type { DrilledReset } from '../backup/listing/backup-status.js';
@@ -427,8 +426,8 @@ export interface Facts {
   readonly atMillis: number;
   /** Flags for commands that connect to the cluster, such as `--cacert=ca.crt`. */
   readonly connectionFlags: readonly string[];
-  /** The variables with which such a command does not use the login of the user's shell. */
-  readonly withoutLogin?: ShellVariables | undefined;
+  /** The names of the variables that give a login in the user's shell. */
+  readonly loginVariables?: readonly string[] | undefined;
   /** Whether that login is of another cluster than the examined one. */
   readonly isLoginForeign?: boolean | undefined;
   /** Undefined if the user has the root role, needs none, or gets no advice that asks for it. */

@@ -4,6 +4,7 @@ import { runStep } from '../../base/operation.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { Client } from '../../client/client.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { decodeValue } from '../decoding/decode-value.js';
 import { valueAt } from '../decoding/object-fields.js';
@@ -179,11 +180,15 @@ async function requireOtherKeys(
   const { from, to, source, cluster, origin, isDryRun } = options;
   const isOneCluster = () =>
     isSameCluster({ source: origin, target: options, mayWrite: !isDryRun });
-  if (overlaps(options)) {
-    if (await isOneCluster()) throw overlapError(options);
-    return undefined;
-  }
   const originals = { source, range: rangeOf(from, options) };
+  // Names that overlap do so only if the target shows the originals under their own names.
+  const hasSameNames = () =>
+    showSameKeys(originals, { ...originals, source: cluster }).catch((error: unknown) => {
+      if (!isEtcdError(error, 'PermissionDenied')) throw error;
+      return true;
+    });
+  if (overlaps(options) && (await hasSameNames()) && (await isOneCluster()))
+    throw overlapError(options);
   if (!(await showSameKeys(originals, { source: cluster, range: rangeOf(to, options) })))
     return undefined;
   const claim = `${shownKey(to)} at the target has the very keys of ${shownKey(from)}`;

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { prefixRange } from '../../../src/index.js';
 import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
-import { change, contentsOf } from '../../tools/cluster/mirror/scene.js';
+import { change, contentsOf, server } from '../../tools/cluster/mirror/scene.js';
 import { lineFor } from '../../tools/write/site.js';
 import { PERSON } from '../actions/support.js';
 import { backedUp } from '../sources/support.js';
@@ -86,6 +86,7 @@ describe.skipIf(!hasRealEtcd)('with the backups of a context', () => {
     ['a write in the middle of the deletions', 'a/1 a/4=other a/4=good a/3 b=other a/2 a/4', 1],
     ['a deletion before that of the prefix', 'a/1 all', 1],
     ['a compaction in the middle of the deletions', 'a/1 a/2 compact a/3 a/4', 2],
+    ['a compaction and a write', 'a/1 a/2 compact a/4=other a/4=good a/3 a/4', 2],
     ['a second deletion of a prefix that was partly back', 'all a/3=good a/4=good all', 2],
   ])('%s leaves the choice', (_, steps, earlier) => {
     it.each(['only', 'all'])('to restore %s', async (choice) => {
@@ -126,6 +127,26 @@ describe.skipIf(!hasRealEtcd)('with the backups of a context', () => {
       await output(bare(lineFor(`restore ${choice}`, stderr).replace('etcdkit ', '')));
       expect(await contents()).toEqual(restored);
     });
+  });
+
+  it('the lines for the later values and for the rest bring back both', async () => {
+    const { backups, untimed, bare, contents } = await after('a/1 compact a/2=newer all');
+    const { stderr } = await untimed(`undelete a/ --from=${backups} --overwrite`);
+    for (const purpose of ['restore the keys', 'add'])
+      await output(bare(lineFor(purpose, stderr).replace('etcdkit ', '')));
+    expect(await contents()).toEqual(ALL.with(1, 'a/2=newer'));
+  });
+
+  it.each(['ENDPOINT', 'context:prod'])('the later values are those of --to=%s', async (to) => {
+    const { cluster, backups, bare, contents } = await after('a/1=newer all');
+    const other = await server();
+    await other.change('a/1=foreign', 'a/1');
+    const target = to.replace('ENDPOINT', cluster.endpoints.replace('--endpoints=', ''));
+    const line = `undelete a/ --from=${backups} --to=${target} --endpoints=${other.endpoint}`;
+    await output(
+      bare(lineFor('restore the keys', (await bare(line)).stderr).replace('etcdkit ', '')),
+    );
+    expect([await contents(), await other.contents()]).toEqual([ALL.with(0, 'a/1=newer'), []]);
   });
 
   it.each([

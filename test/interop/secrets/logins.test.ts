@@ -209,7 +209,7 @@ describeReleases('a login', ['main'], (release) => {
     expect(lone.stderr).toContain('add --user, for whom that password then counts');
     await succeeds('get /a --context=named --user=root', { ETCDCTL_PASSWORD });
     const both = await run('get /a --context=named', { ETCDCTL_USER: 'root', ETCDCTL_PASSWORD });
-    expect(both.stderr).toContain('unset ETCDCTL_USER, and give --user');
+    expect(both.stderr).toContain('ETCDCTL_PASSWORD; give --user');
     await succeeds(suggested(both.stderr).replace('USER:PASSWORD', `root:${PASSWORD}`));
     await succeeds('get /a --context=named', { ETCDCTL_USER: 'root', ETCDCTL_PASSWORD });
   });

@@ -47,8 +47,8 @@ const pick = <Item>(random: Random, items: readonly Item[]): Item =>
   items[random.integer(items.length)] as Item;
 
 /** A server with random limits, and a client that makes its history. */
-async function clusterOf(random: Random) {
-  const maxOps = pick(random, [1, 2, 3, 4, 9, 128]);
+async function clusterOf(random: Random, leastOps = 1) {
+  const maxOps = Math.max(leastOps, pick(random, [1, 2, 3, 4, 9, 128]));
   const maxBytes = pick(random, [3000, 20_000, 1_500_000]);
   const etcd = await server([`--max-txn-ops=${maxOps}`, `--max-request-bytes=${maxBytes}`]);
   const { client } = etcd;
@@ -330,7 +330,8 @@ it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
   'cp and mv give each value its new name, or refuse and change nothing (seed %i)',
   async (seed) => {
     const random = seededRandom(seed);
-    const cluster = await clusterOf(random);
+    // mv compares two keys in one transaction.
+    const cluster = await clusterOf(random, 2);
     for (const command of [Cp, Mv, Cp, Mv, Mv, Mv]) await checkCopy(random, cluster, command);
   },
 );

@@ -280,8 +280,27 @@ describe('undelete of a prefix', () => {
     await site.change('a/lock=1@7', 'a/1', 'a/2', 'a/2=new');
     await site.client.lease.revoke(7n);
     await site.change('a/3');
-    await output(site.run(lineFor('restore all 2 keys', await refusal(site, 'undelete a/'))));
+    await output(site.run(lineFor('restore all .*2 keys', await refusal(site, 'undelete a/'))));
     expect(await site.contents()).toEqual(ALL.with(1, 'a/2=new'));
+  });
+
+  it.each([
+    ['only', ['a/lock=1']],
+    ['all', ALL],
+  ])('asks whether the end of a lease is meant, or what came before: %s', async (choice, after) => {
+    const site = await scene();
+    await site.change(...KEYS, 'a/lock=1@7');
+    await site.client.lease.revoke(7n);
+    await output(site.run(lineFor(`restore ${choice}`, await refusal(site, 'undelete a/'))));
+    expect(await site.contents()).toEqual(after);
+  });
+
+  it('counts a key that was created again as missing only with --overwrite', async () => {
+    const site = await scene();
+    await site.change('a/1', 'a/1=default', 'a/2');
+    await output(site.run('undelete a/ --dry-run'));
+    await output(site.run(lineFor('restore all', await refusal(site, 'undelete a/ --overwrite'))));
+    expect(await site.contents()).toEqual(ALL);
   });
 
   it('does not take the end of a lease for the whole loss after an interrupted run', async () => {

@@ -322,12 +322,15 @@ describe.skipIf(!hasRealEtcd)('mv between clusters', () => {
     expect((await here.client.kv.range({ key: '/' })).header?.revision).toBe(scene.good);
   });
 
-  it('moves keys into another namespace of the cluster, also if it is repeated', async () => {
-    const scene = await newScene();
-    const line = `OLD old/ --to=${await proxyOf(scene.expand('NEW'))}`;
-    for (const command of ['cp', 'mv'])
-      expect(await scene.run(`${command} ${line}`)).toMatchObject({ exitCode: 0 });
-    expect(await here.client.list(scene.expand('NEWold/'))).toHaveLength(3);
-    expect(await scene.values()).toHaveLength(3);
-  });
+  it.each(['old/', 'OLD'])(
+    'moves keys to %s in another namespace, also if it is repeated',
+    async (name) => {
+      const scene = await newScene();
+      const line = `OLD ${name} --to=${await proxyOf(scene.expand('NEW'))}`;
+      for (const command of ['cp', 'mv'])
+        expect(await scene.run(`${command} ${line}`)).toMatchObject({ exitCode: 0 });
+      expect(await here.client.list(scene.expand(`NEW${name}`))).toHaveLength(3);
+      expect(await scene.values()).toHaveLength(3);
+    },
+  );
 });

@@ -4,7 +4,7 @@
  * this file decides whether to show them, and words the advice. A suggested line is never run.
  */
 
-import { etcdkitLine, type ShellVariables } from '../../../base/command-variables.js';
+import { etcdkitLine } from '../../../base/command-variables.js';
 import { errorMessage } from '../../../base/errors.js';
 import { withoutPrivateKeys } from '../../../base/private-keys.js';
 import { shellWord } from '../../../base/shell-word.js';
@@ -13,6 +13,7 @@ import { ParseError } from '../../args/flag-set.js';
 import { declaredFlags, type ManifestCommands } from '../../catalog/manifest.js';
 import { GROUPS, PROGRAMS } from '../../catalog/programs.js';
 import { wrap } from '../../catalog/wrap.js';
+import type { Surroundings } from '../../connection/target-flags.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { type Correction, correctionsOf } from './corrections.js';
 import { linesOfReadings } from './readings.js';
@@ -25,8 +26,7 @@ interface FailedLine {
   readonly found: FoundCommand | undefined;
   readonly commands: ManifestCommands;
   readonly width: number;
-  /** The variables that a suggested line sets for itself. */
-  readonly variables: ShellVariables;
+  readonly surroundings: Surroundings;
 }
 
 /**
@@ -62,8 +62,10 @@ export async function wrongLineReport(
 export async function adviceAfterFailure(error: unknown, failed: FailedLine): Promise<string> {
   const command = failed.commands[failed.found?.node.id ?? ''];
   const readings =
-    command && linesOfReadings(error, command, failed.found?.argv ?? [], failed.variables);
+    command && linesOfReadings(error, command, failed.found?.argv ?? [], failed.surroundings);
   if (readings) return readings;
+  // The command has understood the line, and has itself said what to run.
+  if (error instanceof CommandFailure && /^ {2}etcdkit /m.test(error.hint ?? '')) return '';
   const asKey = await keyTakenAsFile(error, failed);
   if (asKey !== '') return asKey;
   const code = error instanceof CommandFailure ? error.exitCode : undefined;
@@ -93,7 +95,7 @@ function hasAbbreviation(failed: FailedLine): boolean {
 function correctionsFor(failed: FailedLine): Promise<Correction[]> {
   const id = failed.found?.node.id;
   const typed = id === undefined ? undefined : { id, isSpeltOut: !hasAbbreviation(failed) };
-  return correctionsOf(failed.argv, failed.commands, typed, failed.variables);
+  return correctionsOf(failed.argv, failed.commands, typed, failed.surroundings);
 }
 
 function correctionsText(corrections: readonly Correction[], failed: FailedLine): string {

@@ -5,7 +5,6 @@
  * the most points win.
  */
 
-import type { ShellVariables } from '../../../base/command-variables.js';
 import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
 import {
   declaredFlags,
@@ -13,9 +12,10 @@ import {
   type ManifestCommands,
 } from '../../catalog/manifest.js';
 import { PROGRAMS } from '../../catalog/programs.js';
+import { NO_SURROUNDINGS, type Surroundings } from '../../connection/target-flags.js';
 import { serverFlags } from '../completion/server-flags.js';
 import { matchPhrase, mayMatch } from './match-phrase.js';
-import { helpLine, maxArguments, meantLine } from './meant-line.js';
+import { helpLine, maxArguments, meantLine, surroundingsFor } from './meant-line.js';
 import { type Phrase, parsePhrase } from './phrase.js';
 import { readTypedLine } from './typed-line.js';
 
@@ -62,7 +62,7 @@ export interface TypedCommand {
 interface Search {
   readonly vocabulary: ReadonlySet<string>;
   readonly typedCommand: TypedCommand | undefined;
-  readonly variables: ShellVariables;
+  readonly surroundings: Surroundings;
 }
 
 const MAX_CORRECTIONS = 3;
@@ -81,7 +81,7 @@ export async function correctionsOf(
   argv: readonly string[],
   commands: ManifestCommands,
   typedCommand?: TypedCommand,
-  variables: ShellVariables = {},
+  surroundings: Surroundings = NO_SURROUNDINGS,
 ): Promise<Correction[]> {
   const offered = Object.values(commands).filter(
     ({ programs, hidden }) => programs.includes('etcdkit') && !hidden,
@@ -99,7 +99,7 @@ export async function correctionsOf(
           candidateOf(name, words, allFlags(name.command, ofServer), {
             vocabulary,
             typedCommand,
-            variables,
+            surroundings,
           }) ?? [],
       ),
   );
@@ -166,7 +166,7 @@ function candidateOf(
   { command, phrase, isOwnName, bias }: Name,
   argv: readonly string[],
   flags: Flags,
-  { vocabulary, typedCommand, variables }: Search,
+  { vocabulary, typedCommand, surroundings }: Search,
 ): Candidate | undefined {
   const commandWords = typedCommand?.id.split(':').length ?? 0;
   const typed = readTypedLine(argv, flags, phrase.flags);
@@ -198,7 +198,14 @@ function candidateOf(
   return {
     command,
     isOwnName,
-    line: meantLine(command, phrase, typed, match, isRightCommand, variables),
+    line: meantLine(
+      command,
+      phrase,
+      typed,
+      match,
+      isRightCommand,
+      surroundingsFor(command, surroundings),
+    ),
     explanation: phrase.explanation,
     isRewritten: phrase.meant !== undefined,
     unknownFlags,

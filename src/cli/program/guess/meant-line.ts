@@ -3,12 +3,12 @@
  * found the command that was meant. Passwords are left out of it, because errors end up in logs.
  */
 
-import { etcdkitWords, type ShellVariables } from '../../../base/command-variables.js';
 import { repeatedValue } from '../../../base/flags/secret-flags.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import { CONNECTION_FLAGS, CONTEXT_FLAGS } from '../../catalog/global-flags.js';
 import type { ManifestCommand } from '../../catalog/manifest.js';
+import { programText, type Surroundings } from '../../connection/target-flags.js';
 import type { Match } from './match-phrase.js';
 import { isPlaceholder, type Phrase } from './phrase.js';
 import type { MeantFlag, TypedLine } from './typed-line.js';
@@ -33,16 +33,16 @@ export function meantLine(
   line: TypedLine,
   match: Match,
   isRightCommand: boolean,
-  variables: ShellVariables,
+  surroundings: Surroundings,
 ): string {
   const flags = line.flags.flatMap((flag) => supported(flag, command));
   const own =
     phrase.meant === undefined
       ? withMissingArguments(command, match.rest, line, !isRightCommand)
-      : fill(withoutOverridden(phrase.meant, flags), match, flags, variables);
+      : fill(withoutOverridden(phrase.meant, flags), match, flags, surroundings);
   const words = command.id === 'user:add' ? own.map(withoutPassword) : own;
   const tail = line.tail.map((word) => shellWord(withoutUrlSecrets(word)));
-  const name = [...programWords(flags, variables), ...command.id.split(':')];
+  const name = [...programWords(flags, surroundings), ...command.id.split(':')];
   return [...name, ...words, ...flags.map(flagText), ...tail].join(' ');
 }
 
@@ -75,12 +75,12 @@ function fill(
   meant: readonly string[],
   { values }: Match,
   flags: readonly MeantFlag[],
-  variables: ShellVariables,
+  surroundings: Surroundings,
 ): string[] {
   return meant.map((word) => {
     if (word === 'NEW_LEASE') {
       const cluster = flags.filter(({ name }) => CLUSTER_FLAGS.includes(name));
-      const grant = [...programWords(cluster, variables), 'lease grant', values.get('SECONDS')];
+      const grant = [...programWords(cluster, surroundings), 'lease grant', values.get('SECONDS')];
       return `"$(${[...grant, ...cluster.map(flagText)].join(' ')} | cut -d' ' -f2)"`;
     }
     return isPlaceholder(word) ? shellWord(values.get(word) ?? word) : word;
@@ -120,10 +120,15 @@ export function maxArguments({ usage }: ManifestCommand): number {
   return positional.match(/<[^>]*>|\[[^\]]*\]|\b(PATH|KEY|pageid|itemid)\b/g)?.length ?? 0;
 }
 
-/** Returns `etcdkit`, after the variables that a line with these flags sets for itself. */
-export function programWords(flags: readonly MeantFlag[], variables: ShellVariables): string[] {
+/** Returns `etcdkit`, with what a line with these flags has taken from its surroundings. */
+export function programWords(flags: readonly MeantFlag[], surroundings: Surroundings): string[] {
   const names = flags.map(({ name }) => name);
-  return etcdkitWords(names, variables);
+  return [programText(names, surroundings)];
+}
+
+/** Only a command that connects to a cluster can be told which. */
+export function surroundingsFor(command: ManifestCommand, all: Surroundings): Surroundings {
+  return command.connects ? all : { ...all, target: [] };
 }
 
 export function flagText({ name, spelling, value, secret }: MeantFlag): string {

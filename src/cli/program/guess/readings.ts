@@ -3,7 +3,6 @@
  * writes the typed line once for each reading, ready to paste.
  */
 
-import type { ShellVariables } from '../../../base/command-variables.js';
 import { AmbiguousValueError } from '../../../base/duration.js';
 import { isError } from '../../../base/errors.js';
 import { shownText } from '../../../base/shown-key.js';
@@ -11,6 +10,8 @@ import { withoutUrlSecrets } from '../../../base/url-secrets.js';
 import { declaredFlags, type ManifestCommand } from '../../catalog/manifest.js';
 import { PROGRAMS } from '../../catalog/programs.js';
 import { AmbiguousCluster } from '../../connection/named-twice.js';
+import type { Surroundings } from '../../connection/target-flags.js';
+import { surroundingsFor } from './meant-line.js';
 import { lineText } from './repeated-line.js';
 import { type MeantFlag, readTypedLine } from './typed-line.js';
 
@@ -22,15 +23,15 @@ export function linesOfReadings(
   error: unknown,
   command: ManifestCommand,
   argv: readonly string[],
-  variables: ShellVariables,
+  surroundings: Surroundings,
 ): string {
   if (!isError(error)) return '';
   if (!(error instanceof AmbiguousValueError || error instanceof AmbiguousCluster))
-    return linesOfReadings(error.cause, command, argv, variables);
+    return linesOfReadings(error.cause, command, argv, surroundings);
   const declared = { ...PROGRAMS.etcdkit.globalFlags, ...declaredFlags(command.flags) };
   const typed = readTypedLine(argv, declared, []);
   const { flags } = typed;
-  const lineWith = (meant: MeantFlag[], own = variables): string =>
+  const lineWith = (meant: MeantFlag[], own = surroundingsFor(command, surroundings)): string =>
     lineText(command.id.replaceAll(':', ' '), { ...typed, flags: meant }, own);
   if (error instanceof AmbiguousValueError) {
     const rewritten = error.readings.map((rewrite) =>
@@ -42,10 +43,10 @@ export function linesOfReadings(
   }
   const heading = (endpoints: readonly string[]): string =>
     `For ${shownText(withoutUrlSecrets(endpoints.join()))}:\n`;
-  const emptied = Object.fromEntries(error.variables.names.map((name) => [name, '']));
+  const emptied = [...surroundings.emptied, ...error.variables.names];
   const others = flags.filter(({ name }) => !error.flags.names.includes(name));
   return (
-    `${heading(error.flags.endpoints)}  ${lineWith(flags, { ...variables, ...emptied })}\n` +
+    `${heading(error.flags.endpoints)}  ${lineWith(flags, { emptied, target: [] })}\n` +
     `${heading(error.variables.endpoints)}  ${lineWith(others)}\n`
   );
 }

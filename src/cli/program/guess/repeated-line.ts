@@ -1,7 +1,7 @@
-import { repeatedVariables, type ShellVariables } from '../../../base/command-variables.js';
 import type { Flags } from '../../../base/flags/declaration.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { withoutUrlSecrets } from '../../../base/url-secrets.js';
+import { type Surroundings, surroundingsOf } from '../../connection/target-flags.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { flagText, programWords, withoutPassword } from './meant-line.js';
 import { readTypedLine, type TypedLine } from './typed-line.js';
@@ -19,18 +19,18 @@ export function repeatedLine(
   { environment }: Terminal,
 ): string {
   const typed = readTypedLine(argv, declared, []);
-  return lineText(command, typed, repeatedVariables(environment), [flag]);
+  return lineText(command, typed, surroundingsOf(environment), [flag]);
 }
 
 /** Writes out a line that was read, without its secrets. `added` are words after its flags. */
 export function lineText(
   command: string,
   { words, flags, tail }: Pick<TypedLine, 'words' | 'flags' | 'tail'>,
-  variables: ShellVariables,
+  surroundings: Surroundings,
   added: readonly string[] = [],
 ): string {
   const shown = (word: string): string => shellWord(withoutUrlSecrets(word));
   const own = (command === 'user add' ? words.map(withoutPassword) : words).map(shown);
-  const name = [...programWords(flags, variables), command];
+  const name = [...programWords(flags, surroundings), command];
   return [...name, ...own, ...flags.map(flagText), ...added, ...tail.map(shown)].join(' ');
 }

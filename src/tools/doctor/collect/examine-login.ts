@@ -18,7 +18,7 @@ export async function examineLogin(
   client: Client | undefined,
   access: ClusterAccess,
 ): Promise<Pick<Facts, 'isLoginForeign' | 'rootRole'>> {
-  const hasLogin = Object.keys(facts.withoutLogin ?? {}).length > 0;
+  const hasLogin = (facts.loginVariables ?? []).length > 0;
   const isForeign = hasLogin && (await isLoginForeign(facts, access));
   const commands = diagnose(facts).flatMap(({ next }) =>
     next.flatMap(({ command }) => command ?? []),

@@ -5,7 +5,7 @@
  * largest key ranges.
  */
 
-import { withoutLogin } from '../../../base/command-variables.js';
+import { loginVariables } from '../../../base/command-variables.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { Client } from '../../../client/client.js';
 import { errorText } from '../../../client/errors.js';
@@ -99,7 +99,7 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     ...(terminating?.length && { terminating }),
     atMillis: nodeClock.wallMillis(),
     connectionFlags,
-    withoutLogin: withoutLogin(access.environment),
+    loginVariables: loginVariables(access.environment),
     ranges: undefined,
     hashes: undefined,
     directories,

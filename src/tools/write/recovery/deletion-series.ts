@@ -4,6 +4,7 @@ import { shownKey } from '../../../base/shown-key.js';
 import { glanceAt, partsIn } from '../../sources/abilities.js';
 import { inGrowingWindows } from '../../sources/recent-windows.js';
 import { joinedRuns, type RevisionRun } from '../touched-keys.js';
+import type { WritePolicy } from '../write-policy.js';
 import { DoubtfulChangesError, hasPuts, type Reading, textOf } from './earlier-runs.js';
 import { changeBefore } from './repeated-change.js';
 import { type Commit, type Content, readTrail, restores } from './trail.js';
@@ -19,6 +20,8 @@ import { type ChangeSearch, UserChanges } from './user-changes.js';
  * One request that has deleted all keys of the last write's state leaves nothing open.
  */
 
+type SeriesSearch = ChangeSearch & Pick<WritePolicy, 'overwrites'>;
+
 export interface Series {
   readonly runs: readonly RevisionRun[];
   /** Set if the series may have begun before this revision, where the history begins. */
@@ -29,13 +32,13 @@ export interface Series {
  * Returns the deletions of a range that lead up to its last one.
  * @throws DoubtfulChangesError
  */
-export async function seriesUpTo(search: ChangeSearch, last: RevisionRun): Promise<Series> {
+export async function seriesUpTo(search: SeriesSearch, last: RevisionRun): Promise<Series> {
   const { source, range } = search;
   if (range.rangeEnd.length === 0 || last.first < last.last) return { runs: [last] };
   const walk = new Walk(search, last, await empties(search, last.last));
   const userChanges = await UserChanges.of(search);
   const windows = inGrowingWindows(source, range);
-  let readFrom = last.first;
+  let [readFrom, isPastWrite] = [last.first, false];
   for (;;) {
     const read = await glanceAt(source, async () => {
       const { value: span } = await windows.next();
@@ -51,10 +54,11 @@ export async function seriesUpTo(search: ChangeSearch, last: RevisionRun): Promi
       if (walk.isOneRequest) return { runs: [last] };
     }
     readFrom = read.from;
-    // Older backups take long to read, and are opened only while the series may go on in them.
+    // Older backups take long to read. The walk ends with a gap, or one place after that of the write.
     const part = partsIn(source, 0, readFrom).at(-1);
     const isPartRead = readFrom <= last.first && part?.from === readFrom;
-    if (isPartRead && (part.isGap || walk.hasEnded)) break;
+    if (isPartRead && (part.isGap || isPastWrite)) break;
+    isPastWrite ||= isPartRead && walk.hasEnded;
   }
   walk.requireNoneEarlier();
   const mayGoOn = !walk.hasEnded && walk.runs.length > 1 && readFrom > 2;
@@ -68,7 +72,7 @@ class Walk {
   hasEnded = false;
   /** Whether the last request has deleted all that the range had after that write. */
   isOneRequest = false;
-  readonly #search: ChangeSearch;
+  readonly #search: SeriesSearch;
   readonly #last: RevisionRun;
   readonly #isEmptied: boolean;
   /** What the keys have now, for those whose changes have been passed. */
@@ -77,11 +81,11 @@ class Walk {
   readonly #isLasting = new Map<bigint, boolean>([[0n, true]]);
   /** The flags without which `undelete --start-rev` would stop at what has been passed. */
   readonly #flags = new Set<string>();
-  #missing = 0;
+  #keys = 0;
   #narrow: Reading;
   #wide: Reading | undefined;
 
-  constructor(search: ChangeSearch, last: RevisionRun, isEmptied: boolean) {
+  constructor(search: SeriesSearch, last: RevisionRun, isEmptied: boolean) {
     this.#isEmptied = isEmptied;
     this.#search = search;
     this.#last = last;
@@ -102,21 +106,26 @@ class Walk {
     }
     const { lost, missing } = await this.#deletionsOf(commit);
     if (commit.last > this.#last.last || (isEarlier && lost === 0)) return;
-    this.#missing += missing.length;
     if (commit.isGap) this.#flags.add('--allow-incomplete');
-    const [keys, since] = [counted(this.#missing, 'key'), `since revision ${commit.first}`];
+    // A gap hides whether a write came between its deletions and the series.
+    const isInSeries = !isEarlier || !(this.hasEnded || this.#isEmptied || commit.isGap);
+    this.#keys += isInSeries ? lost : missing.length;
+    const what = `was deleted since revision ${commit.first}`;
     const run = { first: commit.first, last: this.#last.last };
     const reading = { run, takesDeletions: true, flags: [...this.#flags] };
-    // A gap hides whether a write came between its deletions and the series.
-    if (!isEarlier || !(this.hasEnded || this.#isEmptied || commit.isGap)) {
+    if (isInSeries) {
       this.runs.push({ first: commit.first, last: commit.last });
-      this.#narrow = { ...reading, purpose: `restore only the ${keys} deleted ${since}` };
+      this.#narrow =
+        this.#keys > 0
+          ? { ...reading, purpose: `restore only what ${what} (${counted(this.#keys, 'key')})` }
+          : {
+              ...reading,
+              purpose: 'restore only what has ended with its lease',
+              flags: ['--without-leases'],
+            };
     } else if (missing[0] !== undefined) {
-      const example = shownKey(keyBytes(missing[0]));
-      this.#wide = {
-        ...reading,
-        purpose: `restore all ${keys} deleted ${since}, such as ${example}`,
-      };
+      const keys = `${counted(this.#keys, 'key')}, such as ${shownKey(keyBytes(missing[0]))}`;
+      this.#wide = { ...reading, purpose: `restore all that ${what} (${keys})` };
     }
   }
 
@@ -141,8 +150,9 @@ class Walk {
       }
       lost++;
       const present = this.#present.get(key);
-      if (isLastChange) missing.push(key);
-      else if (present && !restores(present, before)) this.#flags.add('--keep-existing');
+      const isReplaced = present !== undefined && !restores(present, before);
+      if (isLastChange || (isReplaced && this.#search.overwrites)) missing.push(key);
+      if (isReplaced) this.#flags.add('--keep-existing');
     }
     // A lease that a key got back, as by an earlier run, had not ended at the earlier deletions.
     for (const { after } of changes) if (after) this.#isLasting.set(after.lease, true);

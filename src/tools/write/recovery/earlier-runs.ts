@@ -31,6 +31,8 @@ export interface Reading {
   readonly takesDeletions?: boolean;
   /** For `undelete`: whether the cluster's history is meant in place of the sources that are named. */
   readonly isOwnHistory?: boolean;
+  /** For `undelete`: whether it is to follow another reading, whose keys it must not overwrite. */
+  readonly isRest?: boolean;
   /** Further flags that its line needs. */
   readonly flags?: readonly string[];
 }

@@ -40,15 +40,23 @@ export async function requireNoLaterValues(request: Request, revision: number): 
   const message = later
     ? `${shownKey(keyBytes(later.key))} was deleted in ${textOf(later.commit)} with a later value than ${source.name} has`
     : `the cluster has too many changes to tell whether it has later values than ${source.name}`;
-  const rest = compacted > end ? `, before you take the rest from ${source.name}` : '';
+  const older = { first: revision + 1, last: current };
+  const rest = {
+    purpose: 'add after that what only the source has',
+    run: older,
+    isRest: true,
+    flags: ['--keep-existing'],
+  };
   throw new DoubtfulChangesError(message, [
     {
-      purpose: `restore the keys as they were deleted${rest}`,
+      purpose: 'restore the keys as they were deleted',
       run: { first: later?.commit.first ?? span.from, last: current },
       takesDeletions: true,
       isOwnHistory: true,
     },
-    { purpose: 'restore the older values', run: { first: revision + 1, last: current } },
+    // Deletions between the end of the source and the compaction are in neither history.
+    ...(compacted > end ? [rest] : []),
+    { purpose: 'restore the older values instead', run: older },
   ]);
 }
 

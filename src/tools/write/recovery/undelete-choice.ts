@@ -115,7 +115,10 @@ async function chooseInSource(request: UndeleteRequest): Promise<Undeletion> {
   const needsNoSearch = selection || isStateChosen || request.takesLatestState;
   const last = needsNoSearch ? undefined : await lastDeletion(request);
   if (last) {
-    const series = await seriesUpTo({ source, range, decoding }, last);
+    const series = await seriesUpTo(
+      { source, range, decoding, overwrites: request.overwrites },
+      last,
+    );
     return { ...deletions, ...series, isLastChange: true };
   }
   const state = await certainState(source, wanted, request);
