@@ -33,7 +33,7 @@ import {
   type WalkStep,
 } from './lmdb-walk.js';
 import { checksumAt, Digest, isSoundRow, withoutChecksum } from './row-checksum.js';
-import { wrongChecksum, wrongDigest } from './row-damage.js';
+import { repeatedRevision, wrongChecksum, wrongDigest } from './row-damage.js';
 
 const WINDOW_BYTES = 256 * 1024;
 /** Longest value that is read, in bytes. etcd's own limits are much lower. */
@@ -397,7 +397,8 @@ function verified(
 ): Buffer {
   if (checked === undefined) return stored;
   if (!isSoundRow(checked.bucket, key, stored)) {
-    throw lmdbError(page, offset, wrongChecksum(checked.bucket, key, stored));
+    const revision = repeatedRevision(checked.bucket, key, withoutChecksum(stored));
+    throw lmdbError(page, offset, wrongChecksum(checked.bucket, key, stored), revision);
   }
   return withoutChecksum(stored);
 }

@@ -59,12 +59,15 @@ export class LmdbFileError extends BackendDamageError {
   readonly offset: number;
   /** What is wrong, without the file name and the offset. */
   readonly reason: string;
+  /** Set if the damage is within one put of the bucket `key`, whose revision can still be told. */
+  readonly revision: number | undefined;
 
-  constructor(file: string, offset: number, reason: string) {
+  constructor(file: string, offset: number, reason: string, revision?: number) {
     super(`${file}: ${reason} (offset ${offset})`);
     this.file = file;
     this.offset = offset;
     this.reason = reason;
+    this.revision = revision;
   }
 }
 
@@ -308,8 +311,9 @@ export function lmdbError(
   { file, number }: Omit<LmdbPage, 'bytes'>,
   at: number,
   reason: string,
+  revision?: number,
 ): LmdbFileError {
-  return new LmdbFileError(file, number * LMDB_PAGE_BYTES + at, reason);
+  return new LmdbFileError(file, number * LMDB_PAGE_BYTES + at, reason, revision);
 }
 
 function decodeLeafNode(page: LmdbPage, offset: number): LmdbLeafNode {

@@ -1,5 +1,6 @@
 import { quoteGo } from '../../base/go-format.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
+import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { keyOf } from '../../protocol/proto/hot/key-value.js';
 import type { Bucket } from './backend.js';
 
@@ -10,6 +11,21 @@ const REVISION_KEY_BYTES = 17;
 /** Names a row that does not match its checksum. The name itself may be the damaged part. */
 export function wrongChecksum(bucket: Bucket, key: Uint8Array, value: Uint8Array): string {
   return `${rowName(bucket, Buffer.from(key), value)} does not match its checksum`;
+}
+
+/**
+ * Returns the revision of a put that does not match its checksum, if that is not the damaged part. A
+ * put has its revision in both its key and its value, so the two confirm each other.
+ */
+export function repeatedRevision(bucket: Bucket, key: Buffer, value: Buffer): number | undefined {
+  if (bucket !== 'key' || key.length !== REVISION_KEY_BYTES) return undefined;
+  const revision = Number(key.readBigUInt64BE(0));
+  try {
+    return revision > 0 && KeyValue.decode(value).modRevision === revision ? revision : undefined;
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    return undefined;
+  }
 }
 
 /** Describes a bucket whose rows are sound, but are not those that were written. */

@@ -281,6 +281,37 @@ describe('a lost page', () => {
   });
 });
 
+describe('a row of etcdkit that fails its checksum', () => {
+  // The compaction leaves /3 at revision 4 as the first row.
+  const requests = [...PUTS, 'del /1', 'del /2', put('7', 'v7'), 'compact 10', 'put /z z'];
+
+  async function salvageAfter(damage: (database: string) => Promise<void>) {
+    const member = await writeMember(requests, { logFrom: 21 });
+    const path = join(await tempDir(), 'own');
+    await runCommand(Salvage, [member.path, '--to', path, '--format=etcdkit']);
+    await damage(join(path, 'member', 'snap', 'db.lmdb'));
+    return salvage([{ ...member, path }], await snapshot(PUTS));
+  }
+
+  it('brings back no deleted key of the revisions before it', async () => {
+    expect(await salvageAfter((database) => flip(database, 'v3.'))).toMatchObject({
+      values: 'v3 v4 v5 v6 v7 z',
+      doubtful: ['/3'],
+    });
+  });
+
+  it('may be any of them if its revision is damaged, so that their keys are doubtful', async () => {
+    const revision = '\0\0\0\0\0\0\0\x04_';
+    const report = await salvageAfter((database) =>
+      edit(database, revision, (bytes, at) => bytes.fill(2, at + 7, at + 8)),
+    );
+    expect(report).toMatchObject({
+      values: 'v1 v2 v3 v4 v5 v6 v7 z',
+      doubtful: ['/1', '/2', '/3'],
+    });
+  });
+});
+
 it('a row with a damaged revision is left out if a proved copy has none there', async () => {
   const requests = ['put /a a', 'del /a', 'put /b b'];
   const [a, b] = [

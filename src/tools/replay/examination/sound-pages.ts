@@ -54,12 +54,20 @@ type Gap = readonly [after: Buffer, before: Buffer];
 const START = Buffer.alloc(1);
 const END = Buffer.alloc(1, 0xff);
 
+/** Pages or rows that cannot be read. */
+interface GapPart {
+  readonly kind: 'gap';
+  /** The first fault. */
+  readonly damage?: DatabaseDamage | undefined;
+  /** Set if the gap is a single put, which still tells its revision. */
+  readonly revision?: number | undefined;
+}
+
 /** A part of the bucket `key` in a tree that may be damaged. */
 export type TreePart =
   /** The rows are valid until the next part is requested. */
   | { readonly kind: 'rows'; readonly rows: readonly Row[] }
-  /** A page or a row that cannot be read. */
-  | { readonly kind: 'gap'; readonly damage?: DatabaseDamage | undefined }
+  | GapPart
   /**
    * Damage that ends the walk. It may come after the last row, when LMDB's counts of rows do not
    * match.
@@ -68,9 +76,11 @@ export type TreePart =
 
 /** Yields the sound rows of a tree and the gaps between them, in their order. */
 export async function* treeParts({ fs, path }: DatabaseView): AsyncGenerator<TreePart> {
-  const skipped: TreePart[] = [];
+  const skipped: GapPart[] = [];
   const onDamage = (damage: DatabaseDamage): void => {
-    skipped[0] ??= { kind: 'gap', damage };
+    const [earlier] = skipped;
+    const revision = earlier === undefined && 'revision' in damage ? damage.revision : undefined;
+    skipped[0] = { kind: 'gap', damage: earlier?.damage ?? damage, revision };
   };
   let database: Database | undefined;
   try {

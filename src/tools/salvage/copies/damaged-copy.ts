@@ -115,7 +115,11 @@ async function surveyTree(view: DatabaseView, compacted: number | undefined) {
   for await (const part of treeParts(view)) {
     hasFailed ||= part.kind === 'failure';
     if (part.kind !== 'rows') {
-      isInGap = true;
+      // The neighbours of a compacted row may be far away. If the revisions between them counted as
+      // lost, older sources would fill them with keys that have been deleted.
+      const only = part.kind === 'gap' ? part.revision : undefined;
+      if (only !== undefined && only <= (compacted ?? 0)) gaps.push({ low: only, high: only });
+      else isInGap = true;
       continue;
     }
     for (const row of part.rows) {
