@@ -176,10 +176,11 @@ async function checkSalvage(given: Case, words: readonly string[]) {
   const lastChange = (key: string) =>
     record.changes.findLast((change) => change.key === key)?.revision ?? Number.POSITIVE_INFINITY;
   const hasLostChanges = report.start_revision > report.revision;
-  const unreported = wrong.filter(
-    (key) =>
-      !hasLostChanges || (lastChange(key) <= report.exact_revision && !uncertain.includes(key)),
-  );
+  const isReported = (key: string) =>
+    hasLostChanges
+      ? lastChange(key) > report.exact_revision || uncertain.includes(key)
+      : uncertain.includes(key) && mayComeBack(given, key);
+  const unreported = wrong.filter((key) => !isReported(key));
   if (unreported.length > 0 || (!hasLostChanges && report.revision !== record.revision)) {
     outcomes.add(`${TRACELESS}: ${tracelessKind(given, keys, unreported, stdout)}`);
   }
@@ -192,6 +193,18 @@ async function checkSalvage(given: Case, words: readonly string[]) {
   const state = wrong.length === 0 ? 'incomplete, but all keys are right' : 'incomplete';
   outcomes.add(`salvage: ${report.exact ? 'exact' : state}`);
   return { report, keys };
+}
+
+/**
+ * Whether the files may have lost the proof that a key was deleted. The compaction has removed the
+ * deletion from the database, and a damaged log need not show that it was permitted. The key's last
+ * put can then pass for one of the database's lost rows, although no revision is missing.
+ */
+function mayComeBack({ aged: { record }, damage }: Case, key: string): boolean {
+  const hits = (part: FileDamage['part']) => damage.some((each) => each.part === part);
+  const last = record.changes.findLast((change) => change.key === key);
+  const isCompacted = last !== undefined && last.revision <= record.compacted;
+  return hits('log') && hits('database') && isCompacted && !keysAt(record).has(key);
 }
 
 /** Returns the keys after a restore of only the database, or undefined if that is refused. */
