@@ -1,7 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
+import { hasExclusiveFlock } from '../../src/base/platform/locks/flock.js';
 import Migrate from '../../src/commands/migrate.js';
 import { readDatabase } from '../../src/tools/files/database/database.js';
 import { storageVersionOf } from '../../src/tools/files/database/storage-version.js';
@@ -85,6 +86,20 @@ describe('migrate of the data directory of a real etcd', () => {
     const back = await migrate(data, '3.5', '--force');
     expect(said(back.stderr).at(-1)).toBe('forcefully cleared storage version');
     expect(await stored(data)).toBe('3.5');
+  });
+
+  it('reads the WAL only while it holds the lock that keeps etcd from writing', async () => {
+    const data = await dataOf('v3.5.30');
+    const lockStates = new Set<boolean>();
+    const { open } = nodeFs;
+    const spy = vi.spyOn(nodeFs, 'open').mockImplementation(async (path, options) => {
+      if (path.endsWith('.wal'))
+        lockStates.add(await hasExclusiveFlock(join(data, 'member/snap/db')));
+      return open.call(nodeFs, path, options);
+    });
+    onTestFinished(() => spy.mockRestore());
+    expect((await migrate(data, '3.6')).exitCode).toBe(0);
+    expect([...lockStates]).toEqual([true]);
   });
 
   it('cannot determine the version of data that 3.4 wrote', async () => {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { FsOperation } from '../../../../src/base/platform/files/memory-fs.js';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { validSnapshots } from '../../../../src/storage/wal/reader.js';
@@ -178,6 +178,23 @@ describe('a failed restore', () => {
       expect(steps).toBeGreaterThan(0);
     },
   );
+
+  it('spares what another restore has put into a parent that both had to create', async () => {
+    const fs = await diskWithSnapshot();
+    const before: string[] = [];
+    const makeDirectory = fs.makeDirectory.bind(fs);
+    // The other restore finishes after this one has found the parent missing.
+    vi.spyOn(fs, 'makeDirectory').mockImplementationOnce(async (path, options) => {
+      await restore(fs, { dataDirectory: '/out/new/m1', walDirectory: '/out/new/m1/member/wal' });
+      before.push(...(await treeOf(fs, '/out')));
+      fs.failNext({ operation: 'syncDirectory', code: 'EIO' });
+      return makeDirectory(path, options);
+    });
+    const places = { dataDirectory: '/out/new/m2', walDirectory: '/out/new/m2/member/wal' };
+    await expect(restore(fs, places)).rejects.toThrow('mkdir /out/new/m2');
+    expect(before).toContain('/out/new/m1/member/snap/db');
+    expect(await treeOf(fs, '/out')).toEqual(before);
+  });
 
   it('reports a full disk like etcd and leaves no files behind', async () => {
     const fs = await diskWithSnapshot();
