@@ -250,19 +250,20 @@ function restoreRecord(restore: Restore): PlainValue {
 }
 
 function endText(
-  { count, revision, compacted, isCompactionReported, readFrom, gaps, restores }: HistorySummary,
+  summary: HistorySummary,
   deletions: readonly DeletionReport[],
   none: string,
 ): string {
+  const { count, revision, compacted, knownFrom, readFrom, gaps, restores } = summary;
   // What is lost is said by the shortfalls.
   const gapLines = gaps.flatMap((gap) =>
     gap.hasDeletion ? `the key was deleted within ${spanText(gap)}\n` : [],
   );
   const changes = count === 0 ? none : counted(count, 'change');
   const lost =
-    compacted === 0 || isCompactionReported
+    compacted === 0 || summary.isCompactionReported
       ? ''
-      : `; those before revision ${compacted} are compacted`;
+      : `; those before revision ${knownFrom} are compacted`;
   const gone = readFrom ? `; those before revision ${readFrom} were not read` : lost;
   const namespaces = deletions.map(({ text }) => text).join('');
   const restoreLines = restores.map((restore) => `${restoreText(restore)}\n`);

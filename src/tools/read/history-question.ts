@@ -64,7 +64,7 @@ export interface HistoryBatch {
 }
 
 export interface HistorySummary
-  extends Readonly<Pick<HistoryReader, 'count' | 'revision' | 'compacted' | 'gaps'>> {
+  extends Readonly<Pick<HistoryReader, 'count' | 'revision' | 'compacted' | 'knownFrom' | 'gaps'>> {
   /** Whether compacted changes were asked for, so that a shortfall tells of them. */
   readonly isCompactionReported: boolean;
   /** Says how to read what came before a history without a start, if it cannot be joined. */
@@ -98,7 +98,7 @@ export function historyQuestion(
       for (const each of obstaclesOf(source)) if (each.kind === 'unread') report(each);
       const origins = obstaclesOf(source).filter(({ kind }) => kind === 'lost-changes');
       for (const each of compaction ? origins : []) report(each);
-      const { count, revision, compacted, gaps, objects } = reader;
+      const { count, revision, compacted, knownFrom, gaps, objects } = reader;
       const flags = options.namesTimeline && count > 0 ? await timelineFlags(source) : [];
       // The backups may have been opened only now, and may know of a restore in these revisions.
       if (flags.length > 0) await reachBack(source, span.from);
@@ -106,6 +106,7 @@ export function historyQuestion(
         count,
         revision,
         compacted,
+        knownFrom,
         gaps,
         isCompactionReported: compaction !== undefined,
         earlierTimelines: compaction ? [] : origins.map(({ text }) => text),
@@ -223,13 +224,13 @@ function onceEach(onNotice: HistoryPeriod['onNotice']): HistoryPeriod['onNotice'
 /** Without a start, the user has asked for the history that is left, unless it ends before that. */
 function lostByCompaction(
   source: KeySource,
-  { compacted, revision, isUnchangedWhileCompacted }: HistoryReader,
+  { compacted, revision, isCompactionHarmless }: HistoryReader,
   { from, chronology }: ReadSpan,
   { to, period }: HistoryQuestionOptions,
 ): Shortfall | undefined {
   const isAsked = from > 0 || ((to ?? period?.until) !== undefined && revision < compacted);
   // Revision 1 is the empty store.
-  if (!isAsked || Math.max(2, from) > compacted || isUnchangedWhileCompacted) return undefined;
+  if (!isAsked || Math.max(2, from) > compacted || isCompactionHarmless) return undefined;
   const when = period?.since && chronology && boundsText(chronology.boundsOf(compacted));
   const text = `the changes up to revision ${compacted}${when ? `, made ${when},` : ''} are compacted`;
   return { kind: 'lost-changes', text, hint: whereOlderChangesAre(source) };

@@ -48,13 +48,20 @@ export class HistoryReader {
   revision = 0;
   /** The changes up to this revision are gone. */
   compacted = 0;
+  /**
+   * The first revision whose changes are known. That is the one after `compacted`, or `compacted`
+   * itself for a single key whose value at that revision is left.
+   */
+  knownFrom = 0;
   gaps: readonly HistoryGap[] = [];
-  /** Whether a single key is known to have had no change in the compacted revisions that are wanted. */
-  isUnchangedWhileCompacted = false;
+  /** Whether the kept value of a single key shows that no wanted change of it is compacted. */
+  isCompactionHarmless = false;
   /** Set if Kubernetes objects are selected. */
   readonly objects: ObjectHistory | undefined;
   readonly #options: HistoryOptions;
   readonly #isOneKey: boolean;
+  /** The revision of the compaction, if it has left a value of the single key. */
+  #keptAt: number | undefined;
   /** The last revisions of the gaps in which the single key was deleted. */
   readonly #deletedBy = new Set<number>();
   /** The last revisions of the gaps that hide no change of the single key. */
@@ -101,6 +108,7 @@ export class HistoryReader {
       const parts = partsIn(source, 0, revisions.current);
       const [first, last] = [parts[0]?.from ?? revisions.current + 1, parts.at(-1)?.to ?? total];
       this.compacted = isJoined(source) ? first - 1 : revisions.compacted;
+      this.knownFrom = this.compacted + (this.compacted === this.#keptAt ? 0 : 1);
       const lostEnd = { from: last + 1, to: total, isGap: true, isLive: false };
       this.gaps = clipped([...parts.filter(({ isSkipped }) => !isSkipped), lostEnd], from, total)
         .filter(({ isGap }) => isGap)
@@ -129,7 +137,8 @@ export class HistoryReader {
     const kept = hasKeptValue ? await knownKey(source, range.key, compacted) : undefined;
     if (kept && kept.modRevision >= from && kept.modRevision <= to)
       yield [{ isDelete: false, keyValue: kept, previous: undefined }];
-    this.isUnchangedWhileCompacted = kept !== undefined && kept.modRevision < from;
+    this.#keptAt = kept && compacted;
+    this.isCompactionHarmless = kept !== undefined && kept.modRevision <= from;
     const request = {
       range,
       from: Math.max(from, compacted + 1),

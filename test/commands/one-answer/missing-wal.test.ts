@@ -497,6 +497,22 @@ describe('history of a data directory, without a start', () => {
     expect(await revisionsOf(`${keys} --from=${path}`)).toMatchObject({ revisions, exitCode: 0 });
   });
 
+  // As after a restore, the WAL begins after revision 3, which has written /h.
+  it.each([
+    ['/h', 'put /h newer', [4], 4],
+    ['/h', 'put /other x', [3], 3],
+    ['/ --prefix', 'put /other x', [4, 5], 4],
+  ])('of %s is complete from the revision that it names, after "%s"', async (...row) => {
+    const [keys, write, revisions, first] = row;
+    const requests = ['put /h old', 'put /h new', write, 'compact 4', 'put /last x'];
+    const { path } = await writeMember(requests, { logFrom: 13 });
+    const from = (start: number) => revisionsOf(`${keys} --from=${path} --start-rev=${start}`);
+    const said = expect.stringContaining(`those before revision ${first} are compacted`);
+    expect(await revisionsOf(`${keys} --from=${path}`)).toEqual({ revisions, said, exitCode: 0 });
+    expect(await from(first)).toMatchObject({ revisions, exitCode: 0 });
+    expect(await from(first - 1)).toMatchObject({ revisions, exitCode: 7 });
+  });
+
   it('keeps a value of the database, whatever the WAL leaves in doubt', async () => {
     const { path } = await purged(
       'was x /lock y',

@@ -121,7 +121,7 @@ describe('the backups of a context', () => {
     expect(await output(run('history /none --prefix'))).toBe('no changes up to revision 3\n');
     await writeFile((await files('.db.zst'))[0] ?? '', 'damaged');
     expect(await output(run('history /app/ --prefix'), 7)).toBe(
-      'no change is known up to revision 3; those before revision 3 are compacted\n',
+      'no change is known up to revision 3; those before revision 4 are compacted\n',
     );
   });
 
