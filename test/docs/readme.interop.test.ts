@@ -11,10 +11,12 @@ it.skipIf(!hasRealEtcd)('the examples of the README print the same with a real e
   onTestFinished(() => etcd.stop());
   const cwd = await tempDir();
   await symlink(etcd.dataDir, join(cwd, 'default.etcd'));
-  // etcd keeps no times.
+  // etcd keeps no times, and this member has another name.
   const blocks = shellBlocks('README.md', 'Four uses').map((block) => ({
     ...block,
-    text: block.text.replace(/^[\d-]+, UTC\n|^\d\d:\d\d:\d\d +/gm, ''),
+    text: block.text
+      .replace(/^[\d-]+, UTC\n|^\d\d:\d\d:\d\d +/gm, '')
+      .replace('member default', 'member real'),
   }));
   expect(await runBlocks(blocks, { cwd, endpoint: etcd.endpoint })).toContain(
     '1 key was taken back',
