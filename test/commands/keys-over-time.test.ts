@@ -147,7 +147,7 @@ it('del prints a command that undoes the deletion without overwriting newer valu
   const { stdout, stderr } = await run(['del', '--prefix', 'u/'], { errorIsTerminal: true });
   expect(stdout).toBe('4\n');
   const [, line = ''] = /^To restore them: etcdkit (.*)\n$/.exec(stderr) ?? [];
-  expect(line).toBe(`undelete u/ --endpoints=${etcd.endpoint} --rev ${(await revisionNow()) - 1}`);
+  expect(line).toBe(`undelete u/ --rev ${(await revisionNow()) - 1} --endpoints=${etcd.endpoint}`);
   await run(['put', 'u/2', 'newer']);
   expect((await run(line.split(' '))).exitCode).toBe(7);
   expect(await run([...line.split(' '), '--keep-existing'])).toEqual({

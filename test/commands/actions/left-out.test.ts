@@ -7,6 +7,7 @@ import Manifests from '../../../src/commands/manifests.js';
 import { GrpcCode } from '../../../src/protocol/proto/errors.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
+import { lineFor } from '../../tools/write/site.js';
 import { configFlag, encrypted, stored } from '../kubernetes/support.js';
 import { startMember, workplace } from '../past/support.js';
 import { movableClock, ONLY_ORIGIN, output } from '../time/support.js';
@@ -204,8 +205,14 @@ it.each([
       await stored(last);
       await member.client.kv.compact({ revision: last });
     });
+    let line = `undelete /app/ --prefix --from=${store} ${member.endpoints}`;
+    // One deleted key may be the last of a series that began with /app/old.
+    if (deleted !== '/app/') {
+      const { stderr } = await run(line);
+      line = lineFor('restore only', stderr).replace('etcdkit ', '');
+    }
     for (const _ of ['once', 'again']) {
-      await output(run(`undelete /app/ --prefix --from=${store} ${member.endpoints}`));
+      await output(run(line));
       expect((await member.client.list('/app/')).map(({ key }) => String(key))).toEqual(keys);
     }
   },

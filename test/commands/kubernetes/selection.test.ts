@@ -72,9 +72,7 @@ describe('a registry with another prefix, and a deleted namespace', () => {
     const source = registry.endpoints.replace('--endpoints', '--from');
     const { stdout } = await runCommand(History, ['-n=shop', source], { environment });
     const command = /^to bring it back: (.*)/m.exec(stdout)?.[1];
-    expect(command).toBe(
-      `ETCDCTL_ENDPOINTS= ETCDCTL_USER= etcdkit undelete --namespace shop ${registry.endpoints}`,
-    );
+    expect(command).toBe(`etcdkit undelete --namespace shop ${registry.endpoints}`);
     const shell = await Shell.open(await tempDir());
     shell.variables = environment;
     // The plan is incomplete, because the definition of the mice is gone.
