@@ -200,7 +200,9 @@ describe('the command that takes a change back', () => {
       const ui = await startUi([addressOf(shown)], { environment });
       onTestFinished(async () => void (await ui.stop()));
       const { command } = (await ui.ask('change', { key: '/a', rev: '2' })).takeBack;
-      expect(command?.includes(' ETCDCTL_USER= ')).toBe(shown === other);
+      // The shell's login goes to no other cluster that a flag names, unless the line asks for it.
+      expect(command).toContain(shown.endpoints);
+      expect(command).not.toMatch(/--user|ETCDCTL_/);
       await paste(command, environment);
       expect(await shown.client.list('/')).toEqual([]);
     }

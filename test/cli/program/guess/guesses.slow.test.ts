@@ -35,8 +35,11 @@ async function run(argv: readonly string[]) {
 }
 
 const wordsOf = (line: string) => splitLine(`etcdkit ${line}`).slice(1);
-const suggestedIn = (stderr: string) =>
+const linesIn = (stderr: string) =>
   [...stderr.matchAll(/^ {2}etcdkit (.*)$/gm)].map(([, line = '']) => line);
+/** Without the flag that stands for the variable, which `printed-commands.interop.test.ts` checks. */
+const suggestedIn = (stderr: string) =>
+  linesIn(stderr).map((line) => line.replaceAll(`--endpoints=${etcd.endpoint} `, ''));
 const revision = async () => (await client.kv.range({ key: 'x' })).header?.revision;
 
 /** What the user puts in place of the capitals of a suggested line. */
@@ -150,7 +153,7 @@ describe('a wrong guess', () => {
     expect(suggestedIn(guessed.stderr), guessed.stderr).toEqual([meant]);
     expect(guessed.stderr.split('\n').length).toBeLessThan(8);
     expect(await revision()).toBe(before);
-    const pasted = await paste(meant);
+    const pasted = await paste(linesIn(guessed.stderr).join());
     expect(pasted.exitCode, pasted.stderr).toBe(exitCode);
   });
 
