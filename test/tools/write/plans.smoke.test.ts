@@ -174,12 +174,15 @@ describe('a copy', () => {
     await expect(plans.copy({ isPrefix: false })).rejects.toMatchObject({
       hint: expect.stringContaining('--prefix'),
     });
+    // With the same key at the same revision in both, only a lease tells the two apart.
     await one.change('a/k=1');
+    await other.change('a/k=1');
     const [grant, origin] = [vi.spyOn(other.client.lease, 'grant'), { client: other.client }];
+    const itself = { origin, source: new ClusterSource({ client: other.client, name: 'other' }) };
     await plans.copy({ origin: { client: one.client }, isDryRun: true });
-    await expect(plans.copy({ origin, isDryRun: true })).rejects.toThrow('overlap');
+    await expect(plans.copy({ ...itself, isDryRun: true })).rejects.toThrow('overlap');
     expect(grant).not.toHaveBeenCalled();
-    await expect(plans.copy({ origin })).rejects.toThrow('overlap');
+    await expect(plans.copy(itself)).rejects.toThrow('overlap');
     await plans.copy({ origin: { client: one.client } });
     const revoke = vi.spyOn(one.client.lease, 'revoke').mockRejectedValueOnce(new Error('cut'));
     await expect(plans.copy({ origin: { client: one.client } })).rejects.toThrow('cut');
